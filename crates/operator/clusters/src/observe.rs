@@ -7,6 +7,7 @@
 
 mod access;
 mod machines;
+mod secrets;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -35,7 +36,6 @@ use crate::observed::{
 use crate::ownership::{self, Ownership};
 use crate::plan::configuration::{BOOTSTRAP_TOKEN, JOIN_TOKEN, uses_bootstrap_token};
 use crate::plan::queries;
-use crate::secrets;
 use crate::source::Sources;
 use crate::triggers::GuardedConfiguration;
 use crate::workload::{Detail, Query, Workloads};
@@ -392,10 +392,7 @@ fn readable(
 }
 
 /// Reads a Secret. Returns `None` if it does not exist.
-pub(crate) async fn secret(
-    secrets: &Api<Secret>,
-    name: &str,
-) -> Result<Option<Secret>, ObserveError> {
+async fn secret(secrets: &Api<Secret>, name: &str) -> Result<Option<Secret>, ObserveError> {
     secrets
         .get_opt(name)
         .await

@@ -136,7 +136,7 @@ fn serves(machine: &MachineState) -> (Truth, Option<Repair>) {
             None
         }
         NodeState::Ready | NodeState::Unknown { was_ready: true } => {
-            if host.api_problem().is_some() && !(may_recover && !is_changing) {
+            if host.api_problem().is_some() && (is_changing || !may_recover) {
                 Some(Repair::FailedApiServer)
             } else if is_changing {
                 Some(Repair::UnverifiedChange)

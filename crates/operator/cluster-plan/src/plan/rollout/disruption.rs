@@ -99,7 +99,7 @@ pub(super) fn check(
         }
         // The failed update already counts against the budget of workers.
         Disruption::RollBack(machine) => {
-            blockers.extend(restart_rules::quorum_at_risk(cluster, machine))
+            blockers.extend(restart_rules::quorum_at_risk(cluster, machine));
         }
         Disruption::Operation(
             _,

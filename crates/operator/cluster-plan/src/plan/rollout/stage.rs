@@ -74,7 +74,7 @@ pub fn of(member: &MachineState, attempt: &str) -> Stage {
         _ if !member.updated => Stage::Outdated,
         ConfigurationState::Applied if member.has_drifted => Stage::Outdated,
         // A Ready Node is part of the cluster, so its update still needs the health check.
-        _ if member.awaits_join() && !(has_turn && !member.facts.is_down()) => Stage::Joining,
+        _ if member.awaits_join() && (!has_turn || member.facts.is_down()) => Stage::Joining,
         // A failed activation is not retried on the machine. It needs a turn of this rollout.
         ConfigurationState::Behind(progress) if progress.error.is_failure() && !has_turn => {
             Stage::Outdated

@@ -49,7 +49,7 @@ pub(super) fn of_plan(
         match action {
             _ if !is_serving => {}
             Action::ApproveOperation { name, .. } if is_restart(name) => {
-                etcd_is_healthy(world, number, &machine)?
+                etcd_is_healthy(world, number, &machine)?;
             }
             Action::DrainNode { .. } if is_update => {
                 leader_is_last(world, number, observed, plan, &machine)?;

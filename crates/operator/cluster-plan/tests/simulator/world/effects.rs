@@ -164,7 +164,7 @@ impl World {
             Event::DeleteKubeconfig(number) => self.cluster(number).is_kubeconfig_deleted = true,
             Event::DeleteOperations => self.delete_operations(),
             Event::RequestRemoval(number, member) => {
-                self.request_removal(&self.host_name(number), member)
+                self.request_removal(&self.host_name(number), member);
             }
             Event::Restore { with_owners } => self.restore(with_owners),
             Event::DeleteCluster(number) => {

@@ -1,0 +1,79 @@
+//! Reads the Secrets that machines use, and their copies.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures::{StreamExt, TryStreamExt, stream};
+use k8s_openapi::api::core::v1::Secret;
+use kube::api::ListParams;
+use kube::core::PartialObjectMeta;
+use kube::{Api, ResourceExt};
+use nico_api::{KubernetesCluster, Machine, labels};
+use nico_cluster_plan::secrets::{SecretCopy, key_of};
+
+use crate::naming;
+use crate::observed::claimant_uid;
+use crate::ownership::Ownership;
+use crate::secrets::copy_of;
+
+use super::{ObserveError, reading, secret};
+
+/// Number of Secrets that are read concurrently.
+const CONCURRENT_READS: usize = 8;
+
+/// Lists the metadata of the Secrets that have the cluster's label.
+pub(super) async fn labeled(
+    api: &Api<Secret>,
+    cluster: &KubernetesCluster,
+) -> Result<Vec<PartialObjectMeta<Secret>>, ObserveError> {
+    let label = naming::label_value(&cluster.name_any());
+    let labeled = ListParams::default().labels(&format!("{}={label}", labels::CLUSTER));
+    let labeled = api.list_metadata(&labeled).await;
+    Ok(labeled
+        .map_err(reading(format!("the Secrets of cluster {label}")))?
+        .items)
+}
+
+/// Returns the cluster's Secret copies among `labeled`, by name.
+pub(super) fn copies(
+    labeled: &[PartialObjectMeta<Secret>],
+    ownership: &Ownership<'_>,
+) -> BTreeMap<String, SecretCopy> {
+    let labeled = labeled
+        .iter()
+        .filter(|it| ownership.has_secret(&it.metadata));
+    let copies = labeled.filter_map(|it| {
+        let of = it.annotations().get(labels::COPY_OF)?.clone();
+        let created = it.creation_timestamp().map(|time| time.0);
+        let uid = it.uid()?;
+        Some((it.name_any(), SecretCopy { of, uid, created }))
+    });
+    copies.collect()
+}
+
+/// Maps each Secret that the cluster's machines use to the name of the copy for its current
+/// content.
+pub(super) async fn current<'a>(
+    api: &Api<Secret>,
+    cluster: &KubernetesCluster,
+    machines: impl Iterator<Item = &'a Machine>,
+    join_token: Option<&Secret>,
+) -> Result<BTreeMap<String, String>, ObserveError> {
+    let name = cluster.name_any();
+    let claimed = machines.filter(|it| claimant_uid(it) == cluster.metadata.uid.as_deref());
+    let keys: BTreeSet<String> = claimed
+        .filter_map(|it| key_of(cluster, it).map(str::to_owned))
+        .filter(|name| nico_api::names::is_object_name(name))
+        .collect();
+    let read = |key: String| {
+        let api = api.clone();
+        async move { secret(&api, &key).await }
+    };
+    let found: Vec<Option<Secret>> = stream::iter(keys)
+        .map(read)
+        .buffered(CONCURRENT_READS)
+        .try_collect()
+        .await?;
+    let sources = found.iter().flatten().chain(join_token);
+    let current = sources.filter_map(|it| Some((it.name_any(), copy_of(&name, it)?)));
+    Ok(current.collect())
+}
