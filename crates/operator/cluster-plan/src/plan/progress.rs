@@ -25,7 +25,9 @@ pub enum ConfigurationState {
     Staged(StagedRevision),
     /// An earlier spec was applied, and the current one is released for activation but not applied yet.
     Behind(Progress),
-    /// The current spec was applied. The host may have [drifted](MachineState::has_drifted) since.
+    /// The current spec was applied. The host may have [drifted] since.
+    ///
+    /// [drifted]: super::readiness::MachineState::has_drifted
     Applied,
 }
 
