@@ -309,7 +309,7 @@ fn is_known_as<'a>(member: &Member, mut names: impl Iterator<Item = &'a str>) ->
     names.any(|name| own.iter().any(|own| is_same(own, name)))
 }
 
-/// k3s and RKE2 name a member after its Node and append eight hexadecimal digits.
+/// A member's name without the eight hexadecimal digits that k3s and RKE2 append to the name of its Node.
 fn without_suffix(name: &str) -> &str {
     let is_suffix = |text: &str| text.len() == 8 && text.bytes().all(|it| it.is_ascii_hexdigit());
     match name.rsplit_once('-') {

@@ -146,7 +146,6 @@ fn serves(machine: &MachineState) -> (Truth, Option<Repair>) {
                 None
             }
         }
-
         NodeState::Unknown { .. } if has_no_record && host.api_problem().is_none() => None,
         NodeState::NotReady(_) if host.is_nodeless && host.error.is_some() => {
             Some(Repair::NoAnswer)

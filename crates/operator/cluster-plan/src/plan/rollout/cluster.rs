@@ -186,8 +186,8 @@ impl<'a> ClusterState<'a> {
             .is_some_and(|peer| leaving.is_being_removed() || self.input.removal_of(peer).is_some())
     }
 
-    /// Whether a removal is in progress. It counts for `waiter` only after its drain if `waiter` is down, because
-    /// the drained machine waits for that one.
+    /// Whether the removal of `leaving` is in progress, and so blocks `waiter`. A drain alone does not block a
+    /// machine that is down, because the removal may be waiting for that machine's repair.
     pub(super) fn is_departing(&self, leaving: &Leaving, waiter: &MachineState) -> bool {
         let is_drained = leaving.machine.drain().is_some() && !waiter.facts.is_down();
         (leaving.is_being_removed() || is_drained) && !leaving.machine.facts.is_down()

@@ -18,7 +18,6 @@ use crate::role::Role;
 
 use super::cluster::ClusterState;
 use super::disruption::{self, Disruption, Permit};
-
 use super::{Move, Planner, outage};
 
 /// The delay before a removal is retried. etcd refuses changes for 5 s after a member has connected.
