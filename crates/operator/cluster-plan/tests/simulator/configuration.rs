@@ -38,10 +38,19 @@ pub(crate) fn has_reason(configuration: &NixosConfiguration, reason: Reason) -> 
 
 /// Whether the cluster allows an activation that restarts Kubernetes.
 pub(crate) fn has_turn(configuration: &NixosConfiguration) -> bool {
+    may_activate(configuration) && !is_nondisruptive(configuration)
+}
+
+/// Whether the cluster allows an activation of any kind. Otherwise the host's system is only verified.
+pub(crate) fn may_activate(configuration: &NixosConfiguration) -> bool {
     let annotations = configuration.annotations();
+    annotations.contains_key(labels::CHANGING_SINCE) || is_nondisruptive(configuration)
+}
+
+fn is_nondisruptive(configuration: &NixosConfiguration) -> bool {
     let generation = configuration.metadata.generation.map(|it| it.to_string());
-    annotations.contains_key(labels::CHANGING_SINCE)
-        && annotations.get(labels::NONDISRUPTIVE_GENERATION) != generation.as_ref()
+    let annotations = configuration.annotations();
+    annotations.get(labels::NONDISRUPTIVE_GENERATION) == generation.as_ref()
 }
 
 /// Whether the last activation was confirmed, and no drift has been reported since.

@@ -45,6 +45,11 @@ impl RolloutNode<'_> {
         self.stage == Stage::Draining && self.active == Some(Change::Update)
     }
 
+    /// Whether the node is activating the desired revision, or is in the health check after that.
+    pub(super) fn is_changing(&self) -> bool {
+        matches!(self.stage, Stage::Changing { .. })
+    }
+
     /// Whether a healthy node is applying a spec that was written outside a rollout, such as a new join target.
     pub(super) fn is_being_reconfigured(&self) -> bool {
         let machine = self.machine;

@@ -53,8 +53,7 @@ pub(super) fn turn(cluster: &ClusterState<'_>, machine: &MachineState) -> Option
     };
     let mut others = cluster.others(Role::ControlPlane, machine);
     let staying = others.find_map(|node| {
-        let is_activating =
-            matches!(node.stage, Stage::Changing { .. }) && !node.machine.awaits_join();
+        let is_activating = node.is_changing() && !node.machine.awaits_join();
         match node.active {
             Some(Change::Join | Change::Reboot | Change::Remove) => node.busy(),
             _ if is_activating || node.is_being_reconfigured() => {

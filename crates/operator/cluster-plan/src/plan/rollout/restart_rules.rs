@@ -14,8 +14,7 @@ use super::blocker::{Blocker, after, names};
 use super::cluster::{ClusterState, RolloutNode};
 use super::{Stage, join_rules, outage};
 
-/// The blockers of a restart, after which the node is expected to return. With [`Change::Join`], control plane
-/// nodes that are still outside etcd do not count as unhealthy, because they may be waiting for this one.
+/// The blockers of a restart, after which the node is expected to return.
 pub(super) fn blockers(
     cluster: &ClusterState<'_>,
     machine: &MachineState,
@@ -121,9 +120,10 @@ fn serving_control_plane(
         let is_new = it.facts.has_joined != Yes || it.awaits_join();
         is_new && it.facts.is_member != Yes && (it.is_on_hold || !it.is_registered())
     };
-    let counted = unhealthy
-        .iter()
-        .filter(|it| change != Change::Join || !is_outside(it));
+    // Machines that are still outside etcd wait for another join, and for an update that has begun.
+    let has_begun = |it: &RolloutNode<'_>| it.is(machine) && it.is_changing();
+    let is_awaited = change == Change::Join || cluster.nodes.iter().any(has_begun);
+    let counted = unhealthy.iter().filter(|it| !is_awaited || !is_outside(it));
     let mut blockers = Vec::from_iter(names(counted.copied()).map(Blocker::ControlPlaneUnhealthy));
     // A Node can be Ready before the first activation has restarted it, or has been rolled back.
     let joining = cluster

@@ -52,3 +52,21 @@ fn a_recreated_machine_with_an_etcd_member_does_not_become_a_worker() {
     let world = world_after(&Setup::one_cluster(Kubeadm, 3, 0), &events);
     assert!(world.api_server_works(0, &"m-001".parse().unwrap()));
 }
+
+/// The init node gets another join target once its API responds, here during the health check of the fix.
+#[test]
+fn the_fix_of_an_init_node_does_not_wait_for_the_joins_that_wait_for_it() {
+    for distribution in [K3s, Kubeadm, K0s] {
+        let mut setup = Setup::one_cluster(distribution, 3, 0);
+        setup.starts_ready = false;
+        let events = [
+            push_that_breaks(Component::ApiServer, 0),
+            run(3, 5),
+            Event::Push(0, Quality::Good),
+            run(40, 5),
+        ];
+        let world = world_after(&setup, &events);
+        let are_working = world.hosts.values().all(|host| host.works(world.now));
+        assert!(are_working, "{}", world.recent_log());
+    }
+}

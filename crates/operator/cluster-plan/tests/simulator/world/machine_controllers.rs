@@ -6,6 +6,7 @@ use nico_api::labels::{FAILED_ROLLOUT, PAUSED, permit_expiry};
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::StagedSystem;
 use nico_api::reason::ConfigurationReason as Reason;
+use nico_cluster_plan::plan::cluster_init::join_target_in_spec;
 use nico_cluster_plan::plan::configuration::is_same_revision;
 use nico_cluster_plan::plan::drift;
 use nico_cluster_plan::plan::readiness::has_run;
@@ -14,7 +15,7 @@ use serde_json::json;
 use super::{World, at};
 use crate::cluster::Cluster;
 use crate::configuration::{
-    has_reason, has_turn, is_activated, is_stalled, machine_of, report, role_of,
+    has_reason, has_turn, is_activated, is_stalled, machine_of, may_activate, report, role_of,
 };
 use crate::coverage::Situation;
 use crate::events::Quality;
@@ -154,14 +155,22 @@ impl World {
             role: role_of(configuration),
             token,
         };
+        // Another join target restarts nothing, but changes the system, and so needs an activation too.
+        let is_retargeted = host
+            .system_of(number)
+            .is_some_and(|it| join_target_in_spec(&it.spec) != join_target_in_spec(spec));
+        let activates = !runs_it || is_retargeted && may_activate(configuration);
+        if activates && permit_expiry(configuration) <= Some(at(self.now)) {
+            self.coverage.record(Situation::ActivationSuspended);
+            return Ok(Some((Reason::PermitExpired, false)));
+        }
         let reason = match runs_it {
             true if commit.quality == Quality::FailsAfterJoining(host.number) => {
                 Reason::ActivationFailed
             }
-            true => Reason::Applied,
-            false if permit_expiry(configuration) <= Some(at(self.now)) => {
-                self.coverage.record(Situation::ActivationSuspended);
-                return Ok(Some((Reason::PermitExpired, false)));
+            true => {
+                self.hosts.get_mut(&machine).unwrap().system = Some(system);
+                Reason::Applied
             }
             false => self.activate(configuration, system)?,
         };
