@@ -36,6 +36,8 @@ pub struct Host {
     pub is_nodeless: bool,
     /// The version of the API server, if the host has no Node that reports one.
     pub version: Option<String>,
+    /// Whether an inspection was attempted. `nico plan` attempts none.
+    pub was_inspected: bool,
     /// The reason why the host could not be inspected.
     pub error: Option<String>,
 }
@@ -64,6 +66,7 @@ impl Host {
                 .unwrap_or_default(),
             is_nodeless: view.is_nodeless,
             version: (view.is_nodeless.then(|| nodeless::version(inventory, name))).flatten(),
+            was_inspected: view.inspection.is_some(),
             error: view.inspection.and_then(|it| it.as_ref().err().cloned()),
         }
     }

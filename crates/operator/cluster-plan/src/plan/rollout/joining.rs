@@ -8,6 +8,7 @@ use nico_distribution::{ApiServer, Distribution};
 use crate::action::{Action, NodeRemoval};
 use crate::observed::Workload;
 use crate::plan::facts::Truth::{No, Unknown};
+use crate::plan::health_check::HealthCheck;
 use crate::plan::readiness::{ConfigurationState, MachineState};
 use crate::role::Role;
 
@@ -91,10 +92,17 @@ fn advance(planner: &mut Planner<'_>, machine: &MachineState) {
     if is_released && !has_failed(machine) {
         return;
     }
+    // The host may have a member that NICO cannot see. Only the health check then shows that it still works.
+    let needs_check = input.is_reachable()
+        && machine.host.was_inspected
+        && !machine.disk.is_wiped
+        && (machine.facts.is_member, machine.facts.has_data) == (Unknown, Unknown);
     let step = match planner.permit(machine, Change::Join, Disruption::Join(machine)) {
         Some(_) if is_released => return,
-        Some(permit) if is_absent => Move::Create(permit),
+        Some(permit) if is_absent && !needs_check => Move::Create(permit),
+        Some(_) if is_absent => Move::StageJoin,
         Some(permit) if !machine.updated => Move::ReplaceFirstRevision(permit),
+        Some(permit) if needs_check => Move::Activate(HealthCheck::default(), permit),
         Some(permit) => Move::Join(permit),
         // A host that has booted the NixOS installer has no room for a staged system.
         None if is_absent && machine.disk.is_wiped => return,

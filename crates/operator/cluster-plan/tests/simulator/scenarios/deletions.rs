@@ -106,3 +106,21 @@ fn the_recreated_machine_of_the_only_control_plane_lets_its_replacement_join() {
     ];
     world_after(&setup, &events).recover_and_converge().unwrap();
 }
+
+/// Found by seed 51707. The hosts keep their etcd members, which NICO cannot see.
+#[test]
+fn recreated_machines_of_an_unknown_distribution_get_a_bad_commit_one_at_a_time() {
+    let mut setup = Setup::one_cluster(Unknown, 3, 3);
+    setup.starts_ready = false;
+    let run = |rounds, seconds| Event::Run { rounds, seconds };
+    let events = [
+        run(7, 8),
+        Event::ToggleMachine(1),
+        push_that_breaks(Component::Kubelet, 6),
+        run(2, 6),
+        Event::ToggleMachine(0),
+        Event::OperateAll,
+        Event::ApplyAll,
+    ];
+    world_after(&setup, &events).recover_and_converge().unwrap();
+}
