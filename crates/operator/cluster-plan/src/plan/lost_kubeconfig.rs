@@ -1,6 +1,8 @@
 //! Tells a new cluster from one whose kubeconfig Secret was deleted.
 
 use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
+use nico_api::kubernetes_cluster::KubernetesClusterStatus;
 use nico_api::kubernetes_cluster::conditions::{KUBECONFIG_AVAILABLE, NODES_HEALTHY};
 use nico_api::reason::ClusterReason;
 use nico_api::{NixosConfiguration, condition};
@@ -19,45 +21,7 @@ use super::{history, readiness};
 /// The result selects the hosts to inspect, and has to be computed again with their inspections.
 pub fn without_kubeconfig(observed: &Observed, now: Timestamp) -> Workload {
     let status = history::last_status(observed);
-    let nodes = condition::find(&status.conditions, NODES_HEALTHY);
-    let was_queried =
-        nodes.is_some_and(|it| it.reason != ClusterReason::WaitingForControlPlane.as_str());
-    // A restore may leave nothing but old claims and older copies of Secrets. Only the hosts can then tell.
-    let created = observed
-        .cluster
-        .metadata
-        .creation_timestamp
-        .as_ref()
-        .map(|it| it.0);
-    let copies = &observed.secrets.copies;
-    let has_secrets = !copies.is_empty() || matches!(observed.join_token, OwnedSecret::Ours { .. });
-    let mut machines = observed.machines.values();
-    let is_restored = copies.values().any(|copy| copy.created < created)
-        || has_secrets && machines.any(|it| observed.had_role(it, Role::ControlPlane));
-    let is_empty =
-        |host: &&Inspection| host.etcd == LocalEtcd::NoData && host.api_server != ApiServer::Ready;
-    let empty = observed
-        .inspections
-        .values()
-        .flatten()
-        .filter(is_empty)
-        .count();
-    let has_run = status.etcd.is_some()
-        || status
-            .distribution
-            .iter()
-            .any(|it| !is_restored || it == UNKNOWN_DISTRIBUTION);
-    let size = observed.cluster.spec.control_plane.size();
-    let is_unseen = |it: &NixosConfiguration| {
-        let mut inspected = observed.inspections.keys();
-        role_of(it) == Role::ControlPlane
-            && readiness::has_run(it)
-            && !inspected.any(|name| name.as_str() == it.spec.machine_ref.name)
-    };
-    let may_have_data = empty < size.max(observed.inspections.len())
-        || observed.configurations.values().any(is_unseen);
-    let may_exist = was_queried && has_run || (was_queried || is_restored) && may_have_data;
-    if !may_exist && status.revision.is_none() {
+    if !may_exist(observed, &status) {
         return Workload::NotQueried;
     }
     let lost =
@@ -68,4 +32,48 @@ pub fn without_kubeconfig(observed: &Observed, now: Timestamp) -> Workload {
         is_rejected: false,
         message: "the workload cluster cannot be queried without its kubeconfig".to_owned(),
     }
+}
+
+fn may_exist(observed: &Observed, status: &KubernetesClusterStatus) -> bool {
+    if status.revision.is_some() {
+        return true;
+    }
+    let nodes = condition::find(&status.conditions, NODES_HEALTHY);
+    let was_queried =
+        nodes.is_some_and(|it| it.reason != ClusterReason::WaitingForControlPlane.as_str());
+    let is_restored = is_restored(observed);
+    // After a restore, NICO may have recognized the distribution on hosts that never formed a cluster.
+    let distribution = status.distribution.as_ref();
+    let has_run = status.etcd.is_some()
+        || distribution.is_some_and(|it| !is_restored || it == UNKNOWN_DISTRIBUTION);
+    match was_queried {
+        true => has_run || may_have_data(observed),
+        false => is_restored && may_have_data(observed),
+    }
+}
+
+/// A restore may leave nothing but old claims and older copies of Secrets.
+fn is_restored(observed: &Observed) -> bool {
+    let created = observed.cluster.creation_timestamp().map(|it| it.0);
+    let copies = &observed.secrets.copies;
+    let has_secrets = !copies.is_empty() || matches!(observed.join_token, OwnedSecret::Ours { .. });
+    let mut machines = observed.machines.values();
+    copies.values().any(|copy| copy.created < created)
+        || has_secrets && machines.any(|it| observed.had_role(it, Role::ControlPlane))
+}
+
+/// False only if every control plane host has been inspected, and has neither etcd data nor a working API server.
+fn may_have_data(observed: &Observed) -> bool {
+    let inspections = &observed.inspections;
+    let is_empty =
+        |host: &&Inspection| host.etcd == LocalEtcd::NoData && host.api_server != ApiServer::Ready;
+    let empty = inspections.values().flatten().filter(is_empty).count();
+    let is_unseen = |it: &NixosConfiguration| {
+        let mut inspected = inspections.keys();
+        role_of(it) == Role::ControlPlane
+            && readiness::has_run(it)
+            && !inspected.any(|name| name.as_str() == it.spec.machine_ref.name)
+    };
+    let size = observed.cluster.spec.control_plane.size();
+    empty < size.max(inspections.len()) || observed.configurations.values().any(is_unseen)
 }
