@@ -269,7 +269,7 @@ impl Observed {
     }
 
     /// Whether the last status reported a long outage, during which its Nodes were not counted as ready.
-    pub fn was_long_unreachable(&self) -> bool {
+    fn was_long_unreachable(&self) -> bool {
         let status = self.cluster.status.as_ref();
         let nodes = status.and_then(|status| condition::find(&status.conditions, NODES_HEALTHY));
         nodes.is_some_and(|nodes| nodes.reason == ClusterReason::ClusterUnreachable.as_str())

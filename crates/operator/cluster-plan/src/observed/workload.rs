@@ -140,6 +140,8 @@ pub struct Node {
     pub kubelet_version: Option<String>,
     /// The content of `/etc/machine-id`, which changes with each installation.
     pub machine_id: Option<String>,
+    /// The kernel's boot ID, which changes with each boot.
+    pub boot_id: Option<String>,
     /// The `renewTime` of the kubelet's Lease, by the node's clock. Fetched only while the
     /// cluster is being changed.
     pub lease: Option<Timestamp>,

@@ -117,6 +117,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
     let so_far = target
         .as_ref()
         .and_then(|target| history::rollout_so_far(observed, target));
+    let deployed = history::last_status(observed).revision;
     let cluster_label = naming::label_value(&observed.name());
     let is_requested = |operation: &&MachineOperation| {
         operation.labels().get(labels::CLUSTER) == Some(&cluster_label)
@@ -145,6 +146,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         strategy: &strategy,
         attempt: &attempt::of(&observed.cluster, target.as_ref()),
         is_resolved: desired_state.is_some(),
+        is_new_revision: deployed.is_some() && deployed != target,
         order_so_far: so_far.and_then(|rollout| rollout.order),
         rollback: rollback.as_ref(),
         paused: observed.cluster.is_paused(),

@@ -32,8 +32,9 @@ pub(super) fn change(
         | Move::Join(it)
         | Move::ReplaceFirstRevision(it)
         | Move::Activate(_, it)
+        | Move::UpdateJoinTarget(it)
         | Move::Renew(it) => Some(it),
-        Move::UpdateJoinTarget(it) | Move::RollBack(_, it) => it,
+        Move::RollBack(_, it) => it,
         _ => None,
     };
     let desired = |hold: bool, annotations: &RolloutAnnotations| {

@@ -1,5 +1,7 @@
 //! The state of a machine's Node.
 
+use nico_api::condition;
+use nico_api::kubernetes_cluster::conditions::NODES_HEALTHY;
 use nico_api::names::MachineName;
 use nico_distribution::{Inspection, Service};
 
@@ -48,9 +50,9 @@ pub(super) fn node_state(inventory: &Inventory<'_>, name: &MachineName) -> NodeS
         return match observed.workload {
             Workload::NotQueried => NodeState::NotQueried,
             _ => NodeState::Unknown {
-                // A status from a long outage counts no Node as ready, which is no evidence that it is down.
+                // A long outage or a waiting configuration also keeps a machine from being listed as ready.
                 was_ready: was_ready(observed, name)
-                    || observed.was_long_unreachable()
+                    || !had_unhealthy_nodes(observed)
                         && inventory.get(name).configuration.is_some_and(has_run),
             },
         };
@@ -70,6 +72,12 @@ pub(super) fn node_state(inventory: &Inventory<'_>, name: &MachineName) -> NodeS
         }
         Some(node) => NodeState::NotReady(node.message.clone()),
     }
+}
+
+fn had_unhealthy_nodes(observed: &Observed) -> bool {
+    let status = observed.cluster.status.as_ref();
+    let nodes = status.and_then(|status| condition::find(&status.conditions, NODES_HEALTHY));
+    nodes.is_none_or(|nodes| nodes.status == "False")
 }
 
 fn was_ready(observed: &Observed, name: &MachineName) -> bool {

@@ -105,7 +105,7 @@ pub enum Move {
     /// Replaces a first configuration that has never worked with the desired revision.
     ReplaceFirstRevision(Permit),
     /// Updates the join target, or the references to copies of Secrets. Neither changes the running system.
-    UpdateJoinTarget(Option<Permit>),
+    UpdateJoinTarget(Permit),
     /// Discards a staged revision, because the machine already runs the desired one.
     Unstage,
     /// Stages the desired revision.

@@ -72,6 +72,7 @@ pub(crate) struct NodeObject {
     pub(crate) installation: usize,
     /// The `/etc/machine-id` that the kubelet last reported.
     pub(crate) machine_id: usize,
+    pub(crate) boot_id: String,
     /// Whether a user has deleted the Node's Machine, and the cluster has not claimed it since.
     pub(crate) lost_its_machine: bool,
 }
@@ -241,6 +242,7 @@ impl NodeObject {
             is_tainted: self.is_tainted,
             kubelet_version: self.minor.map(|minor| format!("v1.{minor}.0")),
             machine_id: Some(self.machine_id.to_string()),
+            boot_id: Some(self.boot_id.clone()),
             lease: with_lease.then(|| at(self.renewed_at)),
             is_deleted: false,
             drain: self.drain.clone(),

@@ -105,6 +105,10 @@ fn summary(node: &KubernetesNode) -> Node {
             .and_then(|status| status.node_info.as_ref())
             .map(|info| info.machine_id.clone())
             .filter(|id| !id.is_empty()),
+        boot_id: status
+            .and_then(|status| status.node_info.as_ref())
+            .map(|info| info.boot_id.clone())
+            .filter(|id| !id.is_empty()),
         lease: None,
         is_deleted: node.metadata.deletion_timestamp.is_some(),
         drain: drain

@@ -36,7 +36,7 @@ pub(super) enum Disruption<'a> {
     Join(&'a MachineState),
     /// The machine activates the desired revision.
     Update(&'a MachineState),
-    /// The machine continues an update whose permit has expired.
+    /// The machine continues an update, after its permit has expired or with another join target.
     Resume(&'a MachineState),
     /// The machine activates its current revision with another join target, or with copies of its Secrets.
     /// The generated flake restarts nothing for this, but a user's flake may.

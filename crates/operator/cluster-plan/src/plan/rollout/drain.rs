@@ -48,10 +48,10 @@ pub(super) fn begin(
 }
 
 /// The Pods that remain to be evicted; `None` while they have not been listed. The drain of a Node that
-/// has gone down counts as complete.
+/// has gone down counts as complete, also in an outage that only its repair may end.
 pub(super) fn remaining(input: &RolloutInput<'_>, machine: &MachineState) -> Option<Remaining> {
     let Workload::Reachable(view) = input.workload else {
-        return None;
+        return machine.facts.needs_repair().then(Remaining::default);
     };
     let node = machine.observed_node.as_ref()?;
     if !node.ready {

@@ -24,13 +24,16 @@ pub(super) fn check_for(input: &RolloutInput<'_>, machine: &MachineState) -> Hea
         }
         _ => None,
     };
-    let is_untouched = machine.keeps_its_system() && machine.facts.is_serving();
+    // A lost configuration may have taken the record of a failed update to this revision with it.
+    let may_have_failed = input.is_new_revision && machine.annotations.previous.is_none();
+    let is_untouched = machine.keeps_its_system() && machine.facts.is_serving() && !may_have_failed;
     let (kubelet_version, phase) = match is_untouched {
         true => (None, Phase::Passed),
         false => (kubelet_version, Phase::Pending),
     };
     HealthCheck {
         kubelet_version,
+        boot_id: None,
         phase,
     }
 }
@@ -73,15 +76,18 @@ pub(super) fn progress(
     machine: &MachineState,
     check: &HealthCheck,
 ) -> Option<HealthCheck> {
+    let node = machine.observed_node.as_ref();
+    let boot_id = node.and_then(|node| node.boot_id.clone());
     let phase = if input.is_reachable() {
+        let has_rebooted = check.boot_id.is_some() && check.boot_id != boot_id;
         let sample = Sample {
             now: input.now,
             // Unlike the status of a Node, an inspection cannot be left over from before the change.
             lease: match machine.host.is_nodeless {
                 true => Some(input.now),
-                false => machine.observed_node.as_ref().and_then(|node| node.lease),
+                false => node.and_then(|node| node.lease),
             },
-            is_healthy: problem(input, machine, check).is_none(),
+            is_healthy: !has_rebooted && problem(input, machine, check).is_none(),
         };
         let min_healthy = input.strategy.min_healthy_time.into();
         check.phase.after(sample, min_healthy)
@@ -91,6 +97,7 @@ pub(super) fn progress(
         check.phase
     };
     (phase != check.phase).then(|| HealthCheck {
+        boot_id: boot_id.filter(|_| matches!(phase, Phase::Healthy { .. })),
         phase,
         ..check.clone()
     })

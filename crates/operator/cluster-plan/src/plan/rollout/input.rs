@@ -46,6 +46,8 @@ pub struct RolloutInput<'a> {
     pub attempt: &'a str,
     /// Whether the desired revision is known. If it is not, the other fields describe the last rollout.
     pub is_resolved: bool,
+    /// Whether the last finished rollout had another revision than the desired one.
+    pub is_new_revision: bool,
     /// The role that has gone first in this rollout so far.
     pub order_so_far: Option<RolloutOrder>,
     /// The rollback that this rollout carries out, if it is one.

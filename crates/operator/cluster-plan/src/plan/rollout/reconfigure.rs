@@ -18,11 +18,13 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
         if !is_stale || planner.cluster.input.paused {
             continue;
         }
-        if machine.annotations.changing_since.is_some() {
-            planner.push(machine, Move::UpdateJoinTarget(None));
-        } else if let Ok(permit) = check(&planner.cluster, Disruption::Reconfigure(machine)) {
+        let what = match machine.annotations.changing_since {
+            Some(_) => Disruption::Resume(machine),
+            None => Disruption::Reconfigure(machine),
+        };
+        if let Ok(permit) = check(&planner.cluster, what) {
             planner.cluster.start(machine, Change::Update);
-            planner.push(machine, Move::UpdateJoinTarget(Some(permit)));
+            planner.push(machine, Move::UpdateJoinTarget(permit));
         }
     }
 }

@@ -51,9 +51,9 @@ pub(super) fn blockers(
     let mut others =
         others.filter(|it| !yields(it) && !outage::needs_other_control_planes(cluster, it));
     blockers.extend(others.find_map(RolloutNode::busy));
-    let mut released = input.released.iter().filter_map(|it| input.peer_of(it));
+    let mut peers = input.peers().iter();
     let is_shrinking =
-        released.any(|it| it.is_up && input.removal_of(it).is_some_and(|it| !it.is_finished()));
+        peers.any(|it| it.is_up && input.removal_of(it).is_some_and(|it| !it.is_finished()));
     blockers.extend(is_shrinking.then_some(Blocker::MemberRemovalFirst));
     match is_serving {
         true => blockers.extend(serving_control_plane(cluster, machine, change)),

@@ -299,6 +299,7 @@ impl Case {
             strategy: &self.strategy,
             attempt: ATTEMPT,
             is_resolved: true,
+            is_new_revision: false,
             order_so_far: None,
             rollback: None,
             paused: self.paused,

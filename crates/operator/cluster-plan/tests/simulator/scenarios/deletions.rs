@@ -124,3 +124,21 @@ fn recreated_machines_of_an_unknown_distribution_get_a_bad_commit_one_at_a_time(
     ];
     world_after(&setup, &events).recover_and_converge().unwrap();
 }
+
+#[test]
+fn a_failed_update_is_checked_again_after_its_record_is_deleted_with_the_crd() {
+    let run = |rounds, seconds| Event::Run { rounds, seconds };
+    let events = [
+        push_that_breaks(Component::Kubelet, 8),
+        run(7, 8),
+        Event::ShutDownForMaintenance(1),
+        Event::Pass(800),
+        Event::DeleteDefinition,
+        Event::Recover,
+        Event::Pass(31),
+        run(2, 10),
+    ];
+    let mut setup = Setup::one_cluster(Unknown, 1, 4);
+    (setup.clusters[0].drains, setup.clusters[0].rolls_back) = (false, false);
+    world_after(&setup, &events).recover_and_converge().unwrap();
+}

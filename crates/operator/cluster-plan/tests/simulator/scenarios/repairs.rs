@@ -70,3 +70,58 @@ fn the_fix_of_an_init_node_does_not_wait_for_the_joins_that_wait_for_it() {
         assert!(are_working, "{}", world.recent_log());
     }
 }
+
+#[test]
+fn a_waiting_configuration_does_not_make_its_node_look_down_to_a_new_operator() {
+    let events = [
+        Event::LoseCopies(0),
+        Event::Crash(0),
+        Event::ApplyAll,
+        Event::TogglePartition(0),
+        push_that_breaks(Component::Kubelet, 0),
+        run(9, 9),
+    ];
+    converges(&Setup::one_cluster(Unknown, 2, 1), &events);
+}
+
+#[test]
+fn a_broken_kubelet_does_not_pass_its_health_check_through_a_reboot() {
+    for rounds in 3..8 {
+        let events = [
+            push_that_breaks(Component::Kubelet, 8),
+            run(rounds, 8),
+            Event::PowerOff(1),
+            Event::PowerOn(1),
+            Event::Pass(20),
+            run(5, 10),
+        ];
+        converges(&Setup::one_cluster(K3s, 1, 4), &events);
+    }
+}
+
+#[test]
+fn a_new_join_target_does_not_hold_up_the_repair_of_other_control_planes() {
+    let mut setup = Setup::one_cluster(Kubeadm, 5, 3);
+    setup.starts_ready = false;
+    converges(
+        &setup,
+        &[push_that_breaks(Component::Kubelet, 12), run(1, 11)],
+    );
+}
+
+#[test]
+fn a_repair_waits_for_the_removal_of_a_working_member() {
+    let mut setup = Setup::one_cluster(Kubeadm, 3, 1);
+    (setup.starts_ready, setup.spare) = (false, 1);
+    let events = [
+        run(4, 9),
+        Event::Push(0, Quality::Good),
+        Event::ToggleMachine(2),
+        Event::DeleteDefinition,
+        Event::StrandControlPlane(0),
+        run(5, 8),
+        push_that_breaks(Component::ApiServer, 11),
+        run(7, 8),
+    ];
+    converges(&setup, &events);
+}

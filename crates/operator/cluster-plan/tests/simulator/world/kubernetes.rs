@@ -226,6 +226,7 @@ impl World {
                     }
                     node.reports_ready = true;
                     node.machine_id = host.machine_id;
+                    node.boot_id = host.boots.to_string();
                     node.minor = Some(system.commit.minor);
                     node.has_pod |= !node.unschedulable;
                 }

@@ -13,6 +13,7 @@ fn with_renewed_lease() -> Case {
     let mut case = Case::of(&lines).observed(Distribution::Kubeadm, &members);
     let first = &mut case.members[0];
     first.annotations.health_check = HealthCheck {
+        boot_id: None,
         kubelet_version: Some("1.34.3".to_owned()),
         phase: Phase::AwaitingLease {
             since: at(NOW - 8),

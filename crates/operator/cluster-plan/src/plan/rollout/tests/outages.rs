@@ -52,6 +52,13 @@ fn no_healthy_node_is_disrupted_while_the_cluster_is_unreachable() {
 }
 
 #[test]
+fn a_drain_that_an_outage_interrupts_does_not_hold_up_the_repair_of_its_node() {
+    let unreachable = |line| Case::of(&[line]).unreachable().moves();
+    assert_eq!(unreachable("cp-01 draining down"), ["activate cp-01"]);
+    assert_eq!(unreachable("cp-01 draining ready"), NOTHING);
+}
+
+#[test]
 fn a_fix_reaches_the_next_control_plane_node_while_the_first_waits_for_a_quorum() {
     let case = |local: LocalEtcd, unreachable: usize| {
         let members = [
