@@ -92,11 +92,11 @@ fn advance(planner: &mut Planner<'_>, machine: &MachineState) {
     if is_released && !has_failed(machine) {
         return;
     }
-    // The host may have a member that NICO cannot see. Only the health check then shows that it still works.
-    let needs_check = input.is_reachable()
-        && machine.host.was_inspected
+    // Only the health check shows that a member which NICO cannot see still works.
+    let may_hide_member = machine.host.was_inspected
         && !machine.disk.is_wiped
         && (machine.facts.is_member, machine.facts.has_data) == (Unknown, Unknown);
+    let needs_check = may_hide_member && input.is_reachable();
     let step = match planner.permit(machine, Change::Join, Disruption::Join(machine)) {
         Some(_) if is_released => return,
         Some(permit) if is_absent && !needs_check => Move::Create(permit),
@@ -104,6 +104,8 @@ fn advance(planner: &mut Planner<'_>, machine: &MachineState) {
         Some(permit) if !machine.updated => Move::ReplaceFirstRevision(permit),
         Some(permit) if needs_check => Move::Activate(HealthCheck::default(), permit),
         Some(permit) => Move::Join(permit),
+        // The failure may have caused the outage. Staging would reset the count that ends the retries.
+        None if is_released && may_hide_member && input.uncertainty().is_some() => return,
         // A host that has booted the NixOS installer has no room for a staged system.
         None if is_absent && machine.disk.is_wiped => return,
         None if machine.updated && !is_released || skew::blocker(&planner.cluster).is_some() => {

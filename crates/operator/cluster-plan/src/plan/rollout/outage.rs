@@ -19,12 +19,10 @@ use super::blocker::{Blocker, after};
 use super::cluster::{ClusterState, RolloutNode};
 use super::input::RolloutInput;
 
-/// Whether the API is unreachable, and no host reports a ready API server.
+/// Whether the API is unreachable or has never responded, and no host reports a ready API server.
 pub(super) fn is_down(input: &RolloutInput<'_>) -> bool {
     let serves = |machine: &MachineState| machine.host.api_server == ApiServer::Ready;
-
-    matches!(input.workload, Workload::Unreachable { .. })
-        && !input.machines.iter().chain(input.leavers()).any(serves)
+    !input.is_reachable() && !input.machines.iter().chain(input.leavers()).any(serves)
 }
 
 /// Whether the cluster is down, and the machine is not known to count toward its quorum. Such a machine is

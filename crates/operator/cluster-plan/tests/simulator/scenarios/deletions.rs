@@ -142,3 +142,34 @@ fn a_failed_update_is_checked_again_after_its_record_is_deleted_with_the_crd() {
     (setup.clusters[0].drains, setup.clusters[0].rolls_back) = (false, false);
     world_after(&setup, &events).recover_and_converge().unwrap();
 }
+
+#[test]
+fn the_failing_activation_of_an_unseen_voter_is_not_retried_forever() {
+    let events = [
+        Event::ToggleMachine(0),
+        WORK,
+        Event::Push(0, Quality::DoesNotActivate(0)),
+    ];
+    let mut world = world_after(&Setup::one_cluster(Unknown, 2, 0), &events);
+    world.recover_and_converge().unwrap();
+}
+
+#[test]
+fn the_fix_for_a_cluster_that_was_never_reached_goes_to_the_node_with_data_first() {
+    let mut setup = Setup::one_cluster(Kubeadm, 3, 1);
+    setup.starts_ready = false;
+    let events = [
+        Event::OperateAll,
+        Event::ToggleMaintenance(1),
+        push_that_breaks(Component::ApiServer, 7),
+        Event::Apply(0),
+        Event::ToggleMachine(0),
+        Event::Run {
+            rounds: 4,
+            seconds: 6,
+        },
+        Event::Recover,
+        Event::ApplyAll,
+    ];
+    world_after(&setup, &events).recover_and_converge().unwrap();
+}
