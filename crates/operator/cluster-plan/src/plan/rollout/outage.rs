@@ -45,15 +45,16 @@ pub(super) fn nothing_to_join(input: &RolloutInput<'_>, machine: &MachineState) 
     (has_to_join && is_down(input)).then_some(Blocker::NothingToJoin)
 }
 
-/// Whether the voters that NICO can update, together with the others that still run, make a quorum.
+/// Whether the voters that NICO can update and that may have their data, together with the others that still
+/// run, make a quorum.
 fn can_regain_quorum(input: &RolloutInput<'_>, etcd: &Membership) -> bool {
-    let reachable = input.machines.iter().filter(|it| it.host.error.is_none());
-
+    let can_repair = |it: &&MachineState| it.host.error.is_none() && it.facts.has_data != No;
+    let repairable = input.machines.iter().filter(can_repair);
     let others = input.leavers().chain(input.excluded);
     let running = others.filter(|it| matches!(it.host.etcd, LocalEtcd::Running(_)));
     let votes = |it: &&MachineState| input.peer_of(it).is_some_and(|it| !it.is_learner);
     let quorum = Quorum {
-        healthy: reachable.chain(running).filter(votes).count(),
+        healthy: repairable.chain(running).filter(votes).count(),
         ..etcd.quorum()
     };
     quorum.holds()

@@ -125,3 +125,16 @@ fn a_repair_waits_for_the_removal_of_a_working_member() {
     ];
     converges(&setup, &events);
 }
+
+#[test]
+fn an_emptied_voter_is_no_reason_to_try_a_commit_on_a_second_node() {
+    let events = [
+        Event::Reinstall(3),
+        Event::ShutDownForMaintenance(1),
+        Event::OperateAll,
+        Event::Pass(350),
+        push_that_breaks(Component::ApiServer, 3),
+        run(10, 5),
+    ];
+    converges(&Setup::one_cluster(Kubeadm, 4, 0), &events);
+}
