@@ -51,6 +51,9 @@ async fn assert_published(lab: &Lab, once: &[&str], for_each_machine: &[&str]) {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_lifecycle_event_is_published_once_per_machine() {
     let lab = Lab::start(&FIVE).await;
+    // The join of a host that may have etcd data already would count as a rollout.
+    let empty = "distribution: none\napi-server: unknown\netcd: no-data";
+    lab.kubeconfigs.inspect_with(|_| empty.to_owned());
     let _operator = lab.operator().await;
     lab.create("home", home()).await;
     lab.condition("home", kind::READY, "True").await;

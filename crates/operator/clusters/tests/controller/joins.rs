@@ -20,10 +20,10 @@ async fn a_failed_join_is_reported_and_retried_by_a_restarted_operator() {
     let on_host = Arc::clone(&has_joined);
     lab.kubeconfigs.inspect_with(move |machine| {
         let state = match machine == "cp-01" || on_host.load(Ordering::SeqCst) {
-            true => "api-server: ready",
-            false => "api-server: not-ready no manifest\nneeds-join: yes",
+            true => "api-server: ready\netcd: unknown",
+            false => "api-server: not-ready no manifest\netcd: no-data\nneeds-join: yes",
         };
-        format!("distribution: kubeadm\nhooks: yes\netcd: unknown\n{state}")
+        format!("distribution: kubeadm\nhooks: yes\n{state}")
     });
     let operations: Api<MachineOperation> = lab.api();
     let attempt =
