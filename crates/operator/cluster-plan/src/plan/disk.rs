@@ -15,6 +15,8 @@ use super::readiness::{NodeState, has_run};
 pub struct EmptyDisk {
     /// Whether the machine would initialize the cluster instead of joining it.
     pub initializes: bool,
+    /// Whether the machine's configuration would still initialize a cluster, although the machine has to join one.
+    pub is_former_init_node: bool,
     /// Whether the machine's configuration needs a new join target: the control plane node through
     /// which the machine joins the cluster.
     pub has_old_join_target: bool,
@@ -60,6 +62,7 @@ pub(super) fn of(
     });
     EmptyDisk {
         initializes: server == Some(machine.as_str()),
+        is_former_init_node: is_another && would_initialize,
         has_old_join_target: is_another && (would_initialize || is_down),
         is_wiped: desired.is_some_and(|desired| desired.spec.full_install),
         is_new: view.has_new_machine_id() && has_lost_data,

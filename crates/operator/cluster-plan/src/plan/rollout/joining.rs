@@ -87,6 +87,9 @@ fn advance(planner: &mut Planner<'_>, machine: &MachineState) {
         }
         return planner.block(machine, Change::Join, input.uncertainty());
     }
+    if machine.disk.is_former_init_node && !machine.is_on_hold {
+        return planner.push(machine, Move::StageJoin);
+    }
     let is_released =
         !is_absent && machine.updated && !machine.is_on_hold && !machine.awaits_permit();
     if is_released && !has_failed(machine) {

@@ -173,3 +173,22 @@ fn the_fix_for_a_cluster_that_was_never_reached_goes_to_the_node_with_data_first
     ];
     world_after(&setup, &events).recover_and_converge().unwrap();
 }
+
+#[test]
+fn a_second_init_node_is_stopped_when_the_machine_of_the_first_returns() {
+    let mut setup = Setup::one_cluster(Kubeadm, 3, 2);
+    setup.starts_ready = false;
+    setup.clusters[0].needs_credentials = true;
+    // The operator is slow, so that it publishes no kubeconfig before the Machine is deleted.
+    for (before, after) in (0..5).flat_map(|before| (1..4).map(move |after| (before, after))) {
+        let mut events = vec![
+            Event::OperateAll,
+            Event::Push(0, Quality::Good),
+            Event::ApplyAll,
+        ];
+        events.extend(vec![Event::Operate(0); before]);
+        events.push(Event::ToggleMachine(0));
+        events.extend(vec![Event::Operate(0); after]);
+        world_after(&setup, &events).recover_and_converge().unwrap();
+    }
+}
