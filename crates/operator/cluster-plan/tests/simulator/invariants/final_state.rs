@@ -168,16 +168,14 @@ fn has_hidden_outage(world: &World, number: usize) -> bool {
                     || !cluster.selects(voter)
             })
     };
+    let has_data = |voter: &MachineName| world.has_member_data(number, voter);
+    let etcd = &cluster.etcd;
+    let has_broken_quorum = etcd.voters().any(|it| is_hidden(it, Component::Kubelet))
+        && !etcd.is_majority(|it| has_data(it) && !is_hidden(it, Component::Kubelet));
     cluster.shape.distribution == Distribution::Unknown
         && (cluster.has_responded() || !cluster.past_uids.is_empty())
-        && cluster.etcd.voters().next().is_some()
-        && (cluster
-            .etcd
-            .voters()
-            .all(|it| is_hidden(it, Component::ApiServer))
-            || !cluster
-                .etcd
-                .is_majority(|it| !is_hidden(it, Component::Kubelet)))
+        && etcd.voters().next().is_some()
+        && (etcd.voters().all(|it| is_hidden(it, Component::ApiServer)) || has_broken_quorum)
 }
 
 /// No etcd member is left behind, and every control plane node is a voter with a working API server.
