@@ -21,7 +21,7 @@ pub struct HealthCheck {
     /// The version that the kubelet has to report, if it is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kubelet_version: Option<String>,
-    /// The boot in which the node has become healthy. A node that boots again starts over, because a kubelet
+    /// The Node's boot ID when it became healthy. The check starts over after a reboot, because a kubelet
     /// that fails soon after each start still renews its Lease once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot_id: Option<String>,

@@ -52,7 +52,7 @@ pub(super) fn node_state(inventory: &Inventory<'_>, name: &MachineName) -> NodeS
             _ => NodeState::Unknown {
                 // A long outage or a waiting configuration also keeps a machine from being listed as ready.
                 was_ready: was_ready(observed, name)
-                    || !had_unhealthy_nodes(observed)
+                    || reported_no_failed_node(observed)
                         && inventory.get(name).configuration.is_some_and(has_run),
             },
         };
@@ -74,10 +74,10 @@ pub(super) fn node_state(inventory: &Inventory<'_>, name: &MachineName) -> NodeS
     }
 }
 
-fn had_unhealthy_nodes(observed: &Observed) -> bool {
+fn reported_no_failed_node(observed: &Observed) -> bool {
     let status = observed.cluster.status.as_ref();
     let nodes = status.and_then(|status| condition::find(&status.conditions, NODES_HEALTHY));
-    nodes.is_none_or(|nodes| nodes.status == "False")
+    nodes.is_some_and(|nodes| nodes.status != "False")
 }
 
 fn was_ready(observed: &Observed, name: &MachineName) -> bool {

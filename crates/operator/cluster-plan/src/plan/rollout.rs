@@ -104,7 +104,7 @@ pub enum Move {
     },
     /// Replaces a first configuration that has never worked with the desired revision.
     ReplaceFirstRevision(Permit),
-    /// Updates the join target, or the references to copies of Secrets. Neither changes the running system.
+    /// Updates the join target, or the references to copies of Secrets. The generated flake restarts nothing for this.
     UpdateJoinTarget(Permit),
     /// Discards a staged revision, because the machine already runs the desired one.
     Unstage,

@@ -42,6 +42,16 @@ fn world_after(setup: &Setup, events: &[Event]) -> World {
     world
 }
 
+const fn run(rounds: usize, seconds: i64) -> Event {
+    Event::Run { rounds, seconds }
+}
+
+fn converges(setup: &Setup, events: &[Event]) {
+    let mut world = world_after(setup, events);
+    let outcome = world.recover_and_converge();
+    outcome.unwrap_or_else(|violation| panic!("{violation}\n{}", world.recent_log()));
+}
+
 fn push_that_breaks(component: Component, after: i64) -> Event {
     let quality = Quality::Breaks {
         component,

@@ -48,7 +48,7 @@ pub(super) fn begin(
 }
 
 /// The Pods that remain to be evicted; `None` while they have not been listed. The drain of a Node that
-/// has gone down counts as complete, also in an outage that only its repair may end.
+/// has gone down counts as complete. So does that of a node that needs repair while the API is unreachable.
 pub(super) fn remaining(input: &RolloutInput<'_>, machine: &MachineState) -> Option<Remaining> {
     let Workload::Reachable(view) = input.workload else {
         return machine.facts.needs_repair().then(Remaining::default);

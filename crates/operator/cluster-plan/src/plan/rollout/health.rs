@@ -24,7 +24,7 @@ pub(super) fn check_for(input: &RolloutInput<'_>, machine: &MachineState) -> Hea
         }
         _ => None,
     };
-    // A lost configuration may have taken the record of a failed update to this revision with it.
+    // If the configuration was lost during this rollout, so was any record that its update had failed.
     let may_have_failed = input.is_new_revision && machine.annotations.previous.is_none();
     let is_untouched = machine.keeps_its_system() && machine.facts.is_serving() && !may_have_failed;
     let (kubelet_version, phase) = match is_untouched {

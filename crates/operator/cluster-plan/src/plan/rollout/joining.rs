@@ -95,7 +95,7 @@ fn advance(planner: &mut Planner<'_>, machine: &MachineState) {
     if is_released && !has_failed(machine) {
         return;
     }
-    // Only the health check shows that a member which NICO cannot see still works.
+    // The host may run an etcd member that NICO cannot see. Only the health check shows that it still works.
     let may_hide_member = machine.host.was_inspected
         && !machine.disk.is_wiped
         && (machine.facts.is_member, machine.facts.has_data) == (Unknown, Unknown);
@@ -107,7 +107,7 @@ fn advance(planner: &mut Planner<'_>, machine: &MachineState) {
         Some(permit) if !machine.updated => Move::ReplaceFirstRevision(permit),
         Some(permit) if needs_check => Move::Activate(HealthCheck::default(), permit),
         Some(permit) => Move::Join(permit),
-        // The failure may have caused the outage. Staging would reset the count that ends the retries.
+        // The failure may have caused the outage. Staging would reset the failure count, and retries would never end.
         None if is_released && may_hide_member && input.uncertainty().is_some() => return,
         // A host that has booted the NixOS installer has no room for a staged system.
         None if is_absent && machine.disk.is_wiped => return,

@@ -120,7 +120,7 @@ fn serving_control_plane(
         let is_new = it.facts.has_joined != Yes || it.awaits_join();
         is_new && it.facts.is_member != Yes && (it.is_on_hold || !it.is_registered())
     };
-    // Machines that are still outside etcd wait for another join, and for an update that has begun.
+    // Machines outside etcd wait for this join or running update, so counting them would deadlock.
     let has_begun = |it: &RolloutNode<'_>| it.is(machine) && it.is_changing();
     let is_awaited = change == Change::Join || cluster.nodes.iter().any(has_begun);
     let counted = unhealthy.iter().filter(|it| !is_awaited || !is_outside(it));

@@ -86,7 +86,7 @@ fn a_cluster_that_was_never_reached_gets_no_second_token() {
         Event::DeleteDefinition,
         run,
     ];
-    world_after(&setup, &events).recover_and_converge().unwrap();
+    converges(&setup, &events);
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn the_recreated_machine_of_the_only_control_plane_lets_its_replacement_join() {
         Event::ToggleMachine(0),
         run,
     ];
-    world_after(&setup, &events).recover_and_converge().unwrap();
+    converges(&setup, &events);
 }
 
 /// Found by seed 51707. The hosts keep their etcd members, which NICO cannot see.
@@ -112,7 +112,6 @@ fn the_recreated_machine_of_the_only_control_plane_lets_its_replacement_join() {
 fn recreated_machines_of_an_unknown_distribution_get_a_bad_commit_one_at_a_time() {
     let mut setup = Setup::one_cluster(Unknown, 3, 3);
     setup.starts_ready = false;
-    let run = |rounds, seconds| Event::Run { rounds, seconds };
     let events = [
         run(7, 8),
         Event::ToggleMachine(1),
@@ -122,12 +121,11 @@ fn recreated_machines_of_an_unknown_distribution_get_a_bad_commit_one_at_a_time(
         Event::OperateAll,
         Event::ApplyAll,
     ];
-    world_after(&setup, &events).recover_and_converge().unwrap();
+    converges(&setup, &events);
 }
 
 #[test]
 fn a_failed_update_is_checked_again_after_its_record_is_deleted_with_the_crd() {
-    let run = |rounds, seconds| Event::Run { rounds, seconds };
     let events = [
         push_that_breaks(Component::Kubelet, 8),
         run(7, 8),
@@ -140,7 +138,7 @@ fn a_failed_update_is_checked_again_after_its_record_is_deleted_with_the_crd() {
     ];
     let mut setup = Setup::one_cluster(Unknown, 1, 4);
     (setup.clusters[0].drains, setup.clusters[0].rolls_back) = (false, false);
-    world_after(&setup, &events).recover_and_converge().unwrap();
+    converges(&setup, &events);
 }
 
 #[test]
@@ -150,8 +148,7 @@ fn the_failing_activation_of_an_unseen_voter_is_not_retried_forever() {
         WORK,
         Event::Push(0, Quality::DoesNotActivate(0)),
     ];
-    let mut world = world_after(&Setup::one_cluster(Unknown, 2, 0), &events);
-    world.recover_and_converge().unwrap();
+    converges(&Setup::one_cluster(Unknown, 2, 0), &events);
 }
 
 #[test]
@@ -164,14 +161,11 @@ fn the_fix_for_a_cluster_that_was_never_reached_goes_to_the_node_with_data_first
         push_that_breaks(Component::ApiServer, 7),
         Event::Apply(0),
         Event::ToggleMachine(0),
-        Event::Run {
-            rounds: 4,
-            seconds: 6,
-        },
+        run(4, 6),
         Event::Recover,
         Event::ApplyAll,
     ];
-    world_after(&setup, &events).recover_and_converge().unwrap();
+    converges(&setup, &events);
 }
 
 #[test]
@@ -189,6 +183,6 @@ fn a_second_init_node_is_stopped_when_the_machine_of_the_first_returns() {
         events.extend(vec![Event::Operate(0); before]);
         events.push(Event::ToggleMachine(0));
         events.extend(vec![Event::Operate(0); after]);
-        world_after(&setup, &events).recover_and_converge().unwrap();
+        converges(&setup, &events);
     }
 }

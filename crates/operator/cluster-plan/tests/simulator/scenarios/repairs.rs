@@ -2,16 +2,6 @@
 
 use super::*;
 
-const fn run(rounds: usize, seconds: i64) -> Event {
-    Event::Run { rounds, seconds }
-}
-
-fn converges(setup: &Setup, events: &[Event]) {
-    let mut world = world_after(setup, events);
-    let outcome = world.recover_and_converge();
-    outcome.unwrap_or_else(|violation| panic!("{violation}\n{}", world.recent_log()));
-}
-
 #[test]
 fn a_member_without_data_is_removed_while_no_api_server_works() {
     let events = [

@@ -117,3 +117,11 @@ fn a_user_removes_only_a_member_that_neither_a_machine_nor_the_quorum_needs() {
         );
     }
 }
+
+#[test]
+fn a_suspended_update_does_not_wait_for_a_join_that_waits_for_it() {
+    let mut case = Case::of(&["cp-01 changing ready", "cp-02 new-staged missing"]);
+    case.members[0].runs_commit = true;
+    suspend(&mut case.members[0]);
+    assert_eq!(case.moves(), ["renew permit of cp-01"]);
+}
