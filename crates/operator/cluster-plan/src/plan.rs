@@ -10,9 +10,9 @@
 //! - [`topology`]: generates `cluster.nix`, the file that lists the cluster's members
 //! - [`configuration`]: the NixosConfiguration of each machine
 //! - [`readiness`]: the state of each machine; [`identity`]: matches machines with Nodes;
-//!   [`host`]: the state of a machine's host; `disk`: reinstalled hosts; [`drift`]: hosts that were
-//!   changed by hand
-//! - `facts`: whether a machine serves, is an etcd member, has data, and has joined
+//!   [`host`]: the state of a machine's host; `disk`: how it starts from an empty disk; [`drift`]: hosts that
+//!   were changed by hand; [`disruptive_operation`]: reboots and restarts
+//! - `facts`: whether a machine serves, is an etcd member, has data, and has joined; `evidence`: their input
 //! - [`join`]: hosts that need credentials to join; `nodeless`: control plane machines without a Node
 //! - [`health_check`]: the evidence that a node is healthy after a change; [`version`]: Kubernetes versions
 //! - [`renewal`]: replaces the published kubeconfig
@@ -34,8 +34,10 @@ pub mod cluster_init;
 pub mod configuration;
 pub mod deletion;
 mod disk;
+pub mod disruptive_operation;
 pub mod drift;
 pub mod etcd;
+mod evidence;
 mod facts;
 pub mod health_check;
 mod history;

@@ -6,7 +6,6 @@ use nico_api::kubernetes_cluster::Change;
 use nico_api::labels::RECONCILE_AT;
 use nico_api::names::MachineName;
 use nico_api::{MachineOperation, NixosConfiguration, labels};
-use nico_distribution::ApiServer;
 
 use crate::action::Action;
 use crate::naming;
@@ -92,7 +91,7 @@ fn needed_for_joins<'a>(
     let unclaimed = inventory.iter().find(|(name, view)| {
         (view.machine).is_some_and(|it| inventory.observed.claim(it) == Claim::None)
             && view.configuration.is_some_and(runs_control_plane)
-            && (!inventory.facts(name).is_down() || inventory.api_server(name) == ApiServer::Ready)
+            && (!inventory.facts(name).is_down() || inventory.facts(name).serves_api == Truth::Yes)
     });
     unclaimed.map(|(name, _)| name)
 }

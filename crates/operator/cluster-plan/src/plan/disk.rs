@@ -1,13 +1,11 @@
-//! The state of a machine's disk: how it enters the cluster, and whether it has lost the cluster's data.
+//! How a machine enters the cluster from an empty disk.
 
 use nico_api::NixosConfiguration;
 use nico_api::names::MachineName;
-use nico_distribution::LocalEtcd;
 
 use super::cluster_init;
-use super::drift;
 use super::inventory::Inventory;
-use super::readiness::{NodeState, has_run};
+use super::readiness::NodeState;
 
 /// How a machine is installed, and how it enters the cluster from an empty disk: on its first
 /// installation or after a reinstall.
@@ -22,11 +20,6 @@ pub struct EmptyDisk {
     pub has_old_join_target: bool,
     /// Whether the machine's first configuration wipes the disk.
     pub is_wiped: bool,
-    /// Whether the machine has been reinstalled since its Node registered: it has another
-    /// `/etc/machine-id`, and its host reports that the cluster's data is gone.
-    pub is_new: bool,
-    /// Whether the machine may have been reinstalled, but its host has not been inspected for data.
-    pub may_be_new: bool,
 }
 
 /// Determines how a machine would start from an empty disk.
@@ -45,27 +38,10 @@ pub(super) fn of(
     let would_initialize = current == Some(machine.as_str());
     let is_down = matches!(node, NodeState::Missing(_) | NodeState::NotReady(_));
     let is_another = current.is_some() && server.is_some() && current != server;
-    let runs_own_system = view
-        .configuration
-        .is_some_and(|it| has_run(it) && !drift::is_reported(it));
-    let has_member = inventory
-        .etcd
-        .iter()
-        .any(|it| it.peer_of(machine).is_some());
-    let host = inventory.inspected(machine);
-    // The inspection cannot see unknown distributions. An empty result means data loss only if the
-    // distribution is known or the host no longer runs the applied system.
-    let has_lost_data = host.is_some_and(|host| {
-        host.is_empty() && (!runs_own_system || inventory.distribution.is_some())
-            || host.etcd == LocalEtcd::NoData && has_member
-            || host.needs_join && !has_member
-    });
     EmptyDisk {
         initializes: server == Some(machine.as_str()),
         is_former_init_node: is_another && would_initialize,
         has_old_join_target: is_another && (would_initialize || is_down),
         is_wiped: desired.is_some_and(|desired| desired.spec.full_install),
-        is_new: view.has_new_machine_id() && has_lost_data,
-        may_be_new: view.has_new_machine_id() && !runs_own_system && host.is_none(),
     }
 }

@@ -1,4 +1,4 @@
-//! The four facts about a machine on which the rules of a rollout rest.
+//! The facts about a machine on which the rules of a rollout rest.
 //!
 //! Each fact is derived here and nowhere else. Evidence that is missing, stale or contradictory gives
 //! [`Truth::Unknown`], which blocks a disruption unless a [`Repair`] rule applies.
@@ -8,6 +8,7 @@ use nico_distribution::{ApiServer, LocalEtcd, Service};
 use crate::role::Role;
 
 use super::etcd::Membership;
+use super::evidence::Evidence;
 use super::readiness::{ConfigurationState, MachineState, NodeState};
 
 use Truth::{No, Unknown, Yes};
@@ -27,12 +28,20 @@ pub(crate) struct Facts {
     /// Whether the machine serves the cluster: its Node is Ready now, its API server does not fail, and it has
     /// passed the health check of its last change.
     pub(crate) serves: Truth,
+    /// Whether the host's own API server is ready. Unlike `serves`, this can be known during an outage.
+    pub(crate) serves_api: Truth,
     /// Whether etcd lists a voter or a learner for the machine.
     pub(crate) is_member: Truth,
+    /// Whether etcd runs on the host, with or without a quorum.
+    pub(crate) runs_etcd: Truth,
     /// Whether the host has etcd data.
     pub(crate) has_data: Truth,
+    /// Whether the host has been reinstalled since its Node registered.
+    pub(crate) is_reinstalled: Truth,
     /// Whether the machine has ever been part of the cluster.
     pub(crate) has_joined: Truth,
+    /// Whether the host responds to an inspection. If it does not, its other facts may change unnoticed.
+    pub(crate) responds: Truth,
     /// The rule under which the machine may be changed although `serves` is unknown.
     pub(crate) repair: Option<Repair>,
 }
@@ -54,14 +63,31 @@ pub(crate) enum Repair {
 }
 
 impl Facts {
-    /// Derives the facts from the observations in `machine`. `is_orphan` says that its configuration was restored
-    /// from a backup, and so is no record of what the machine has run.
-    pub(super) fn of(machine: &MachineState, etcd: Option<&Membership>, is_orphan: bool) -> Self {
+    /// Derives the facts from the observations of a machine, its host and the etcd cluster.
+    pub(super) fn of(machine: &MachineState, host: &Evidence, etcd: Option<&Membership>) -> Self {
+        let (has_data, runs_etcd) = match host.etcd {
+            LocalEtcd::Running(_) => (Yes, Yes),
+            LocalEtcd::Down(_) => (Yes, No),
+            LocalEtcd::NoData => (No, No),
+            LocalEtcd::Unknown => (Unknown, Unknown),
+        };
         let mut facts = Self {
-            has_data: match machine.host.etcd {
-                LocalEtcd::Down(_) | LocalEtcd::Running(_) => Yes,
-                LocalEtcd::NoData => No,
-                LocalEtcd::Unknown => Unknown,
+            has_data,
+            runs_etcd,
+            is_reinstalled: match (host.has_new_machine_id, host.has_lost_data) {
+                (true, Some(true)) => Yes,
+                (true, None) => Unknown,
+                (true, Some(false)) | (false, _) => No,
+            },
+            serves_api: match host.api_server {
+                ApiServer::Ready => Yes,
+                ApiServer::NotReady(_) => No,
+                ApiServer::Unknown => Unknown,
+            },
+            responds: match host.inspection {
+                Some(Ok(())) => Yes,
+                Some(Err(_)) => No,
+                None => Unknown,
             },
             is_member: match etcd {
                 Some(etcd) if etcd.peer_of(&machine.machine).is_some() => Yes,
@@ -71,8 +97,8 @@ impl Facts {
             },
             ..Self::default()
         };
-        (facts.serves, facts.repair) = serves(machine);
-        facts.has_joined = has_joined(machine, facts, is_orphan);
+        (facts.serves, facts.repair) = serves(machine, host, facts);
+        facts.has_joined = has_joined(machine, host, facts);
         facts
     }
 
@@ -106,6 +132,21 @@ impl Facts {
         }
     }
 
+    /// Whether the host has the data of an etcd member that does not run.
+    pub(crate) fn has_stopped_etcd(self) -> bool {
+        (self.has_data, self.runs_etcd) == (Yes, No)
+    }
+
+    /// Whether the host may run an etcd member that neither the member list nor its inspection shows.
+    pub(crate) fn may_hide_member(self) -> bool {
+        (self.is_member, self.has_data) == (Unknown, Unknown) && self.responds != Unknown
+    }
+
+    /// Whether an update could bring back an etcd member on this host.
+    pub(crate) fn may_restore_member(self) -> bool {
+        self.has_data != No && self.responds != No
+    }
+
     /// Whether the machine is down altogether, so that it runs no Pods that a drain or a removal must consider.
     pub(crate) fn is_down(self) -> bool {
         match self.repair {
@@ -116,15 +157,19 @@ impl Facts {
     }
 }
 
-fn serves(machine: &MachineState) -> (Truth, Option<Repair>) {
-    let host = &machine.host;
+fn serves(machine: &MachineState, host: &Evidence, facts: Facts) -> (Truth, Option<Repair>) {
+    let (api_fails, is_nodeless) = (facts.serves_api == No, machine.host.is_nodeless);
     let is_changing = machine.awaits_health_check();
     let is_settled_worker = machine.role == Role::Worker && !is_changing;
     let has_no_record = machine.configuration == ConfigurationState::Absent;
     // One slow response must not make a working node count as down.
     let may_recover = host.has_just_failed && machine.is_registered();
     let repair = match machine.node {
-        NodeState::NotQueried if machine.is_ready() => Some(Repair::NeverReached),
+        NodeState::NotQueried
+            if machine.runs_configuration() && machine.is_verified() && !api_fails =>
+        {
+            Some(Repair::NeverReached)
+        }
         NodeState::NotQueried
             if has_no_record || matches!(machine.configuration, ConfigurationState::New(_)) =>
         {
@@ -136,30 +181,33 @@ fn serves(machine: &MachineState) -> (Truth, Option<Repair>) {
             None
         }
         NodeState::Ready | NodeState::Unknown { was_ready: true } => {
-            if host.api_problem().is_some() && (is_changing || !may_recover) {
+            if api_fails && (is_changing || !may_recover) {
                 Some(Repair::FailedApiServer)
             } else if is_changing {
                 Some(Repair::UnverifiedChange)
-            } else if machine.is_fresh && host.api_problem().is_none() && !machine.disk.is_new {
+            } else if machine.is_fresh && !api_fails && facts.is_reinstalled != Yes {
                 return (Yes, None);
             } else {
                 None
             }
         }
-        NodeState::Unknown { .. } if has_no_record && host.api_problem().is_none() => None,
-        NodeState::NotReady(_) if host.is_nodeless && host.error.is_some() => {
-            Some(Repair::NoAnswer)
-        }
+        NodeState::Unknown { .. } if has_no_record && !api_fails => None,
+        NodeState::NotReady(_) if is_nodeless && facts.responds == No => Some(Repair::NoAnswer),
         NodeState::NotReady(_)
-            if host.is_nodeless && may_recover && !is_changing && !machine.join.is_needed =>
+            if is_nodeless && may_recover && !is_changing && !machine.join.is_needed =>
         {
             None
         }
         NodeState::NotReady(_) | NodeState::Missing(_) if machine.is_fresh => return (No, None),
+        NodeState::NotReady(_)
+            if machine.role == Role::Worker && host.service == Service::Stopped =>
+        {
+            return (No, None);
+        }
         NodeState::NotReady(_) | NodeState::Missing(_) | NodeState::Unknown { .. } => {
             // The outage may be a partition between the operator and the endpoint.
             let has_recovered = match machine.role {
-                Role::ControlPlane => host.api_server == ApiServer::Ready,
+                Role::ControlPlane => facts.serves_api == Yes,
                 Role::Worker => host.service == Service::Running,
             };
             match (has_recovered, is_changing) {
@@ -172,8 +220,9 @@ fn serves(machine: &MachineState) -> (Truth, Option<Repair>) {
     (Unknown, repair)
 }
 
-fn has_joined(machine: &MachineState, facts: Facts, is_orphan: bool) -> Truth {
+fn has_joined(machine: &MachineState, host: &Evidence, facts: Facts) -> Truth {
     use ConfigurationState::{Absent, Applied, Behind, New, Removing, Staged, Staging};
+    let is_orphan = host.is_orphan;
     let exists = machine.node != NodeState::NotQueried;
     let was_updated = machine.annotations.previous.is_some();
     match &machine.configuration {
@@ -195,10 +244,10 @@ fn has_joined(machine: &MachineState, facts: Facts, is_orphan: bool) -> Truth {
                 (false, false) => Unknown,
             }
         }
-        Absent if machine.host.has_applied_commit => Yes,
+        Absent if host.has_applied_commit => Yes,
         // The record is lost or has never existed, so only the workload cluster can tell.
         Absent | New(_) => {
-            let is_emptied = machine.disk.is_new || machine.host.is_installer;
+            let is_emptied = facts.is_reinstalled == Yes || host.is_installer;
             let was_released = is_orphan && (was_updated || !machine.is_on_hold);
             let has_lost_member = facts.is_member == Yes
                 && facts.has_data == No

@@ -13,6 +13,7 @@ use crate::role::Role;
 use super::deletion::role_of;
 use super::drift;
 use super::etcd::Membership;
+use super::evidence::Evidence;
 use super::facts::Facts;
 use super::identity::node_of;
 use super::nodeless;
@@ -174,17 +175,8 @@ impl<'a> Inventory<'a> {
     }
 
     /// Derives the facts from a machine's observations, unless that has been done.
-    pub(super) fn derive_facts(&self, machine: &MachineState) -> Facts {
-        let derive = || {
-            let configuration = self.get(&machine.machine).configuration;
-            let name = configuration.and_then(|it| it.metadata.name.as_ref());
-            let is_orphan = self
-                .observed
-                .orphans
-                .iter()
-                .any(|it| Some(&it.name) == name);
-            Facts::of(machine, self.etcd.as_ref(), is_orphan)
-        };
+    pub(super) fn derive_facts(&self, machine: &MachineState, evidence: &Evidence) -> Facts {
+        let derive = || Facts::of(machine, evidence, self.etcd.as_ref());
         let known = self.facts.get(&machine.machine);
         known.map_or_else(derive, |known| *known.get_or_init(derive))
     }

@@ -18,8 +18,8 @@ use crate::observed::{Claim, KubeconfigState, Observed, Published, Workload};
 use crate::role::Role;
 
 use super::annotations::RolloutAnnotations;
+use super::disruptive_operation::Operation;
 use super::facts::Truth;
-use super::host::Operation;
 use super::inventory::{Inventory, MachineView};
 use super::join::is_join;
 use super::renewal::{self, Need};

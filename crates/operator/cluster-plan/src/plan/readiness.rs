@@ -14,9 +14,11 @@ use crate::secrets::runs_with;
 use super::annotations::RolloutAnnotations;
 use super::configuration::{is_same_revision, references_secret_directly};
 use super::disk;
+use super::disruptive_operation::Operation;
 use super::drift;
+use super::evidence::Evidence;
 use super::facts::{Facts, Truth};
-use super::host::{Host, Operation};
+use super::host::Host;
 use super::inventory::Inventory;
 use super::join::JoinState;
 use super::node_state::node_state;
@@ -36,7 +38,7 @@ pub struct MachineState {
     pub machine: MachineName,
     /// The machine's role in the cluster.
     pub role: Role,
-    /// The conclusions from the observations below.
+    /// The conclusions from the observations of the machine.
     pub(crate) facts: Facts,
     /// The state of the machine's NixosConfiguration.
     pub configuration: ConfigurationState,
@@ -84,22 +86,36 @@ pub struct MachineState {
 impl MachineState {
     /// Whether the machine is ready: it runs its last activated configuration, is not in the middle
     /// of a change, and, once the workload cluster can be queried, has a Ready Node.
+    ///
+    /// The status keeps this last known state during an outage. Rules read the facts instead.
     pub fn is_ready(&self) -> bool {
-        use ConfigurationState::{Absent, Applied, Behind, New, Removing, Staged, Staging};
-        let runs_something = match self.configuration {
-            Applied | Staging(_) | Staged(_) => true,
-            Absent | Removing | New(_) | Behind(_) => false,
-        };
-        // The status keeps the last known state during an outage. Rules read the facts instead.
         let appears_ready = matches!(
             self.node,
             NodeState::NotQueried | NodeState::Ready | NodeState::Unknown { was_ready: true }
         );
-        runs_something
+        self.runs_configuration()
             && appears_ready
             && self.is_verified()
-            && self.host.api_problem().is_none()
-            && !self.join.is_needed
+            && self.api_problem().is_none()
+    }
+
+    /// Whether the last activation has succeeded, and the host needs no credentials to join.
+    pub(super) fn runs_configuration(&self) -> bool {
+        use ConfigurationState::{Absent, Applied, Behind, New, Removing, Staged, Staging};
+        match self.configuration {
+            Applied | Staging(_) | Staged(_) => !self.join.is_needed,
+            Absent | Removing | New(_) | Behind(_) => false,
+        }
+    }
+
+    /// The reason why the host's API server is not ready; `None` if it is ready or cannot be checked.
+    pub(super) fn api_problem(&self) -> Option<&str> {
+        (self.facts.serves_api == Truth::No).then_some(&self.host.problem)
+    }
+
+    /// Whether the machine serves with the configuration that it activated last.
+    pub(super) fn is_settled(&self) -> bool {
+        self.runs_configuration() && self.facts.is_serving()
     }
 
     /// Whether the machine runs the desired revision, and its host waits for credentials to join.
@@ -182,7 +198,7 @@ impl MachineState {
             | ConfigurationState::Applied => match &self.node {
                 NodeState::NotQueried
                 | NodeState::Ready
-                | NodeState::Unknown { was_ready: true } => match self.host.api_problem() {
+                | NodeState::Unknown { was_ready: true } => match self.api_problem() {
                     Some(cause) => Some(format!("has an API server that is not ready: {cause}")),
                     None => (!self.is_verified())
                         .then(|| "has not passed the health check after its change".to_owned()),
@@ -267,7 +283,7 @@ pub fn machine_state(
     let status = existing.and_then(|existing| existing.status.as_ref());
     let applied = status.and_then(|status| status.applied_commit.as_ref());
     let node = node_state(inventory, machine);
-    let host = Host::of(inventory, machine);
+    let evidence = Evidence::of(inventory, machine);
     let configuration = match existing {
         None => ConfigurationState::Absent,
         Some(existing) if observed.is_being_removed(existing) => ConfigurationState::Removing,
@@ -295,8 +311,7 @@ pub fn machine_state(
         is_on_hold: existing.is_some_and(|existing| existing.spec.hold),
         observed_node: view.node.cloned(),
         awaits_reboot: status.is_some_and(|status| status.running_system_path.is_some()),
-        host,
-
+        host: Host::of(inventory, machine, &evidence),
         operations: view
             .operations
             .iter()
@@ -305,7 +320,7 @@ pub fn machine_state(
             .collect(),
         annotations,
     };
-    state.facts = inventory.derive_facts(&state);
+    state.facts = inventory.derive_facts(&state, &evidence);
     // Once a machine has joined, any activation after its first one is an update.
     if let (Some(existing), ConfigurationState::New(progress)) = (existing, &state.configuration) {
         let is_first = updated

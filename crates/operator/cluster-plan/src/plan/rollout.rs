@@ -48,8 +48,8 @@ use nico_etcd::MemberId;
 use crate::action::{Action, NodeRemoval};
 
 use super::annotations::Failure;
+use super::disruptive_operation::Operation;
 use super::health_check::HealthCheck;
-use super::host::Operation;
 use super::readiness::MachineState;
 
 pub use blocker::{Blocked, Blocker, describe_drift};

@@ -3,10 +3,10 @@
 use super::Repair::{FailedApiServer, LastSeenDown, NeverReached, NoAnswer, UnverifiedChange};
 use super::*;
 use crate::plan::etcd::Peer;
-use crate::plan::rollout::tests::member;
+use crate::plan::rollout::tests::{member, reinstalled};
 
 fn facts(line: &str, circumstances: &str) -> Facts {
-    let (mut machine, mut etcd) = (member(line), None);
+    let (mut machine, mut host, mut etcd) = (member(line), Evidence::default(), None);
     let list = |name: &str, is_up| Membership {
         peers: vec![Peer {
             id: Some(nico_etcd::MemberId(1)),
@@ -20,21 +20,24 @@ fn facts(line: &str, circumstances: &str) -> Facts {
         match word {
             "outage" => machine.is_fresh = false,
             "never-reached" => machine.node = NodeState::NotQueried,
-            "api-fails" => machine.host.api_server = ApiServer::NotReady(String::new()),
-            "api-ready" => machine.host.api_server = ApiServer::Ready,
-            "just-now" => machine.host.has_just_failed = true,
+            "api-fails" => host.api_server = ApiServer::NotReady(String::new()),
+            "api-ready" => host.api_server = ApiServer::Ready,
+            "just-now" => host.has_just_failed = true,
             "nodeless" => machine.host.is_nodeless = true,
-            "no-ssh" => machine.host.error = Some(String::new()),
-            "data" => machine.host.etcd = LocalEtcd::Down(String::new()),
-            "no-data" => machine.host.etcd = LocalEtcd::NoData,
-            "reinstalled" => machine.disk.is_new = true,
+            "inspected" => host.inspection = Some(Ok(())),
+            "stopped" => host.service = Service::Stopped,
+            "running" => host.etcd = LocalEtcd::Running(nico_etcd::Report::default()),
+            "no-ssh" => host.inspection = Some(Err(String::new())),
+            "data" => host.etcd = LocalEtcd::Down(String::new()),
+            "no-data" => host.etcd = LocalEtcd::NoData,
+            "reinstalled" => host = reinstalled(),
             "listed" => etcd = Some(list("cp", true)),
             "unlisted" => etcd = Some(list("other", true)),
             "no-quorum" => etcd = Some(list("other", false)),
             _ => panic!("{word}"),
         }
     }
-    Facts::of(&machine, etcd.as_ref(), false)
+    Facts::of(&machine, &host, etcd.as_ref())
 }
 
 #[test]
@@ -45,6 +48,8 @@ fn only_current_and_consistent_evidence_tells_whether_a_machine_serves() {
         ("cp current ready", "outage", Unknown, None),
         ("cp current ready", "reinstalled", Unknown, None),
         ("cp current down", "outage", Unknown, Some(LastSeenDown)),
+        ("w current down", "outage", Unknown, Some(LastSeenDown)),
+        ("w current down", "outage stopped", No, None),
         ("cp current down", "outage api-ready", Unknown, None),
         ("cp current ready", "api-fails just-now", Unknown, None),
         (
@@ -97,6 +102,32 @@ fn missing_records_do_not_make_a_machine_new_or_end_its_membership() {
             [facts.is_member, facts.has_data, facts.has_joined],
             expected,
             "{line}: {circumstances}"
+        );
+    }
+}
+
+#[test]
+fn a_host_that_shows_nothing_of_etcd_may_still_run_a_member() {
+    for (circumstances, has_stopped_etcd, may_hide_member, may_restore_member) in [
+        ("inspected running", false, false, true),
+        ("inspected data", true, false, true),
+        ("inspected no-data", false, false, false),
+        ("inspected", false, true, true),
+        ("inspected unlisted", false, false, true),
+        ("no-ssh", false, true, false),
+        ("", false, false, true),
+    ] {
+        let facts = facts("cp new missing", circumstances);
+        assert_eq!(
+            facts.has_stopped_etcd(),
+            has_stopped_etcd,
+            "{circumstances}"
+        );
+        assert_eq!(facts.may_hide_member(), may_hide_member, "{circumstances}");
+        assert_eq!(
+            facts.may_restore_member(),
+            may_restore_member,
+            "{circumstances}"
         );
     }
 }

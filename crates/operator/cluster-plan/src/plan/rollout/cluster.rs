@@ -3,8 +3,8 @@
 use nico_api::kubernetes_cluster::Change;
 use nico_api::names::MachineName;
 
+use crate::plan::disruptive_operation::Operation;
 use crate::plan::etcd::Peer;
-use crate::plan::host::Operation;
 use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState};
 use crate::role::Role;
 
@@ -69,7 +69,14 @@ impl RolloutNode<'_> {
         match self.stage {
             Stage::Outdated => true,
             Stage::Staging => self.machine.facts.is_serving() || can_be_staged,
-            _ => false,
+            Stage::Joining
+            | Stage::Leaving
+            | Stage::Staged
+            | Stage::Draining
+            | Stage::Changing { .. }
+            | Stage::Verified
+            | Stage::Current
+            | Stage::Failed { .. } => false,
         }
     }
 

@@ -4,8 +4,9 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use nico_api::kubernetes_cluster::Change;
 use nico_api::labels::PERMIT_EXPIRES;
 
+use crate::plan::disruptive_operation::Operation;
 use crate::plan::etcd::Peer;
-use crate::plan::host::Operation;
+use crate::plan::facts::Truth::{No, Yes};
 use crate::plan::readiness::MachineState;
 
 use super::blocker::{Blocker, after, names};
@@ -114,8 +115,8 @@ pub(super) fn check(
             let departures = cluster.other_departures(machine);
             blockers.extend(departures.filter(|_| input.is_complete));
             blockers.extend(after(Change::Update, updating));
-            let error = machine.host.error.clone().map(Blocker::StateUnknown);
-            blockers.extend(error.filter(|_| input.peer_of(machine).is_some()));
+            let is_unseen = (machine.facts.is_member, machine.facts.responds) == (Yes, No);
+            blockers.extend(is_unseen.then(|| Blocker::StateUnknown(machine.host.problem.clone())));
             blockers.extend(operation_on(machine).filter(|_| !operation.is_approved));
             blockers.extend(restart(machine, Change::Reboot));
         }

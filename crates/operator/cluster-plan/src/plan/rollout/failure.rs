@@ -5,10 +5,10 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 use nico_api::nixos_configuration::RebootPolicy;
 use nico_api::reason::BlockerReason;
-use nico_distribution::Service;
 use nico_drain::Remaining;
 
 use crate::plan::annotations::Failure;
+use crate::plan::facts::Truth::No;
 use crate::plan::health_check::has_elapsed;
 use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState};
 use crate::role::Role;
@@ -50,7 +50,7 @@ fn of_change(
     // The health of a worker cannot be checked without the API server, and a rollback could undo its fix.
     let is_unobservable = machine.role == Role::Worker
         && machine.configuration == ConfigurationState::Applied
-        && machine.host.service != Service::Stopped
+        && (machine.facts.serves != No || input.is_reachable())
         && input.uncertainty().is_some();
     if is_unobservable {
         return None;

@@ -1,11 +1,11 @@
 //! Runs the [health check](crate::plan::health_check) on nodes whose update or reboot has finished.
 
 use nico_api::kubernetes_cluster::Change;
-use nico_distribution::ApiServer;
 
 use crate::action::Action;
 use crate::observed::Workload;
 use crate::plan::etcd::Peer;
+use crate::plan::facts::Truth::{No, Unknown};
 use crate::plan::health_check::{HealthCheck, Phase, Sample};
 use crate::plan::readiness::{ConfigurationState, MachineState};
 use crate::plan::version::Version;
@@ -91,7 +91,7 @@ pub(super) fn progress(
         };
         let min_healthy = input.strategy.min_healthy_time.into();
         check.phase.after(sample, min_healthy)
-    } else if machine.host.api_problem().is_some() && !check.has_passed() {
+    } else if machine.facts.serves_api == No && !check.has_passed() {
         Phase::Pending
     } else {
         check.phase
@@ -112,7 +112,7 @@ pub(super) fn problem(
     if machine.join.is_needed {
         return machine.join.waits_for();
     }
-    if let Some(cause) = machine.host.api_problem() {
+    if let Some(cause) = machine.api_problem() {
         return Some(format!("its API server is not ready: {cause}"));
     }
     if let Workload::Unreachable { message, .. } = input.workload {
@@ -122,11 +122,12 @@ pub(super) fn problem(
         return machine.waits_for();
     }
     // The hooks of a flake can make the API servers of any distribution checkable.
-    let is_checked = |other: &MachineState| other.host.api_server != ApiServer::Unknown;
-    if let Some(error) = &machine.host.error
+    let is_checked = |other: &MachineState| other.facts.serves_api != Unknown;
+    if machine.facts.responds == No
         && (input.distribution.is_some() || input.machines.iter().any(is_checked))
     {
-        return Some(format!("its API server cannot be checked: {error}"));
+        let cause = &machine.host.problem;
+        return Some(format!("its API server cannot be checked: {cause}"));
     }
     let version = || {
         let expected = check.kubelet_version.as_ref()?;

@@ -9,9 +9,9 @@ use nico_api::machine_operation::OperationType;
 use nico_distribution::Distribution;
 
 use crate::observed::Workload;
+use crate::plan::disruptive_operation::Operation;
 use crate::plan::etcd::{Membership, Peer};
 use crate::plan::health_check::has_elapsed;
-use crate::plan::host::Operation;
 use crate::plan::readiness::{ConfigurationState, MachineState};
 
 use super::blocker::Blocker;

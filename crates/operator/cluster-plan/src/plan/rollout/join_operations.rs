@@ -6,9 +6,8 @@ use kube::ResourceExt;
 use nico_api::kubernetes_cluster::Change;
 use nico_api::machine_operation::OperationPhase;
 use nico_api::names::MachineName;
-use nico_distribution::ApiServer;
 
-use crate::plan::facts::Truth::Yes;
+use crate::plan::facts::Truth::{No, Unknown, Yes};
 use crate::plan::join::is_join;
 use crate::plan::readiness::MachineState;
 use crate::role::Role;
@@ -68,7 +67,7 @@ fn own_blocker(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blo
     if !input.is_resolved {
         return Some(Blocker::SourceUnresolved);
     }
-    if !machine.host.is_available || machine.host.error.is_some() {
+    if !machine.host.is_available || machine.facts.responds == No {
         let cause = "the machine is in maintenance or unreachable over SSH";
         return Some(Blocker::StateUnknown(cause.to_owned()));
     }
@@ -90,10 +89,10 @@ fn own_blocker(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blo
 fn through(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<MachineName> {
     let input = cluster.input;
     let serves = |other: &&MachineState| {
-        let is_ready = match other.host.api_server {
-            ApiServer::Ready => true,
-            ApiServer::Unknown => other.facts.is_serving() && other.host.error.is_none(),
-            ApiServer::NotReady(_) => false,
+        let is_ready = match other.facts.serves_api {
+            Yes => true,
+            Unknown => other.facts.is_serving() && other.facts.responds != No,
+            No => false,
         };
         // A host that is not a member may run another cluster.
         let is_member = input.etcd.is_none() || other.facts.is_member == Yes;

@@ -9,7 +9,10 @@ use nico_api::kubernetes_cluster::Change;
 
 use crate::observed::{Etcd, EtcdMember, View, Workload};
 use crate::plan::facts::Truth::{No, Unknown, Yes};
-use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState};
+use crate::plan::readiness::ConfigurationState::{
+    Absent, Applied, Behind, New, Removing, Staged, Staging,
+};
+use crate::plan::readiness::{ApplyError, MachineState};
 use crate::role::Role;
 
 use super::blocker::{Blocker, after};
@@ -84,7 +87,7 @@ pub(super) fn rejoin(cluster: &ClusterState<'_>, machine: &MachineState) -> Opti
         Yes => false,
     };
     // A host that needs credentials joins later, and `earlier_installation` blocks a reinstalled one.
-    if !rejoins || machine.join.is_needed || machine.disk.is_new {
+    if !rejoins || machine.join.is_needed || machine.facts.is_reinstalled == Yes {
         return None;
     }
     admission(cluster, view, machine)
@@ -105,17 +108,17 @@ pub(super) fn earlier_installation(
     machine: &MachineState,
 ) -> Option<Blocker> {
     let input = cluster.input;
-    if input.is_reachable() && machine.disk.may_be_new {
+    if input.is_reachable() && machine.facts.is_reinstalled == Unknown {
         let cause = "it has a new /etc/machine-id, and its host has not been checked for the cluster's data";
         return Some(Blocker::StateUnknown(cause.to_owned()));
     }
     let has_quorum = input.is_reachable() || input.etcd.is_some_and(|etcd| etcd.quorum().holds());
     // Without a quorum nothing can be removed, and the activation may be the only way to a new one.
-    if machine.disk.is_new && has_quorum {
+    if machine.facts.is_reinstalled == Yes && has_quorum {
         return Some(Blocker::NodeRemains);
     }
     let own = input.peer_of(machine).filter(|own| own.id.is_some());
-    let may_be_empty = machine.facts.has_data == No || machine.host.error.is_some();
+    let may_be_empty = machine.facts.has_data == No || machine.facts.responds == No;
     let remains = machine.has_drifted && may_be_empty && has_quorum && own.is_some();
     remains.then_some(Blocker::EtcdMemberRemains)
 }
@@ -147,7 +150,7 @@ fn admission(cluster: &ClusterState<'_>, view: &View, machine: &MachineState) ->
         (Etcd::Members(members), Some(node)) if other.machine.facts.is_member == Yes => {
             members.get(&node.name) == Some(&EtcdMember::Joining)
         }
-        _ => false,
+        (Etcd::Members(_) | Etcd::NotVisible, _) => false,
     };
     let mut others = cluster.others(Role::ControlPlane, machine);
     let is_settling = etcd.quorum().voters > 1
@@ -170,9 +173,9 @@ fn is_recent(promoted_at: Timestamp, now: Timestamp) -> bool {
 /// Whether a machine is also waiting for its turn to join, and has no error.
 fn is_about_to_join(machine: &MachineState) -> bool {
     match &machine.configuration {
-        ConfigurationState::Absent => true,
-        ConfigurationState::New(progress) => progress.error == ApplyError::None,
-        _ => false,
+        Absent => true,
+        New(progress) => progress.error == ApplyError::None,
+        Removing | Staging(_) | Staged(_) | Behind(_) | Applied => false,
     }
 }
 
@@ -181,14 +184,12 @@ fn is_about_to_join(machine: &MachineState) -> bool {
 fn is_admitted(cluster: &ClusterState<'_>, machine: &MachineState) -> bool {
     let input = cluster.input;
     let is_joining = match &machine.configuration {
-        ConfigurationState::New(progress) => {
-            !machine.is_on_hold && progress.error == ApplyError::None
-        }
-        ConfigurationState::Applied if machine.join.is_needed => machine.join.is_running,
-        ConfigurationState::Applied => {
+        New(progress) => !machine.is_on_hold && progress.error == ApplyError::None,
+        Applied if machine.join.is_needed => machine.join.is_running,
+        Applied => {
             !machine.is_registered() || input.peer_of(machine).is_some_and(|peer| peer.is_learner)
         }
-        _ => false,
+        Absent | Removing | Staging(_) | Staged(_) | Behind(_) => false,
     };
     is_joining && machine.host.is_available || cluster.admitted.contains(&machine.machine)
 }

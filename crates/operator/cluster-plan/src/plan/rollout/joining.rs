@@ -3,11 +3,11 @@
 //! A host that needs credentials joins only after its activation: see [`join_operations`].
 
 use nico_api::kubernetes_cluster::Change;
-use nico_distribution::{ApiServer, Distribution};
+use nico_distribution::Distribution;
 
 use crate::action::{Action, NodeRemoval};
 use crate::observed::Workload;
-use crate::plan::facts::Truth::{No, Unknown};
+use crate::plan::facts::Truth::{No, Unknown, Yes};
 use crate::plan::health_check::HealthCheck;
 use crate::plan::readiness::{ConfigurationState, MachineState};
 use crate::role::Role;
@@ -50,8 +50,8 @@ fn forget_earlier_installation(planner: &mut Planner<'_>, node: &RolloutNode<'_>
     // An unreachable host may have kept its failed system, and its etcd member.
     let was_rolled_back = node.stage == Stage::Joining
         && (was_restaged || has_failed(machine))
-        && machine.host.error.is_none();
-    let cause = match machine.disk.is_new {
+        && machine.facts.responds != No;
+    let cause = match machine.facts.is_reinstalled == Yes {
         true => Some(NodeRemoval::Reinstalled),
         false => was_rolled_back.then_some(NodeRemoval::JoinFailed),
     };
@@ -95,10 +95,8 @@ fn advance(planner: &mut Planner<'_>, machine: &MachineState) {
     if is_released && !has_failed(machine) {
         return;
     }
-    // The host may run an etcd member that NICO cannot see. Only the health check shows that it still works.
-    let may_hide_member = machine.host.was_inspected
-        && !machine.disk.is_wiped
-        && (machine.facts.is_member, machine.facts.has_data) == (Unknown, Unknown);
+    // Only the health check shows that a member that NICO cannot see still works.
+    let may_hide_member = machine.facts.may_hide_member() && !machine.disk.is_wiped;
     let needs_check = may_hide_member && input.is_reachable();
     let step = match planner.permit(machine, Change::Join, Disruption::Join(machine)) {
         Some(_) if is_released => return,
@@ -128,8 +126,8 @@ fn has_failed(machine: &MachineState) -> bool {
 /// The repair rule for a machine that may or may not have joined: in a long outage, a stopped control plane node
 /// that may have data is readopted, because the cluster may need it to recover.
 fn may_end_outage(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
-    let host = &machine.host;
-    let is_stopped = machine.role == Role::ControlPlane && host.api_server != ApiServer::Ready;
-    let may_have_data = machine.facts.has_data != No && host.error.is_none();
-    is_stopped && may_have_data && input.workload.is_long_unreachable(input.now)
+    let is_stopped = machine.role == Role::ControlPlane && machine.facts.serves_api != Yes;
+    is_stopped
+        && machine.facts.may_restore_member()
+        && input.workload.is_long_unreachable(input.now)
 }

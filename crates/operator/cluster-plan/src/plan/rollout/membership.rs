@@ -13,7 +13,10 @@ use crate::action::Action;
 use crate::plan::etcd::Peer;
 use crate::plan::facts::Truth::No;
 use crate::plan::health_check::has_elapsed;
-use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState};
+use crate::plan::readiness::ConfigurationState::{
+    Absent, Applied, Behind, New, Removing, Staged, Staging,
+};
+use crate::plan::readiness::{ApplyError, MachineState};
 use crate::role::Role;
 
 use super::cluster::ClusterState;
@@ -117,11 +120,11 @@ fn may_be_joining(machine: &MachineState, peer: &Peer) -> bool {
         return machine.join.is_running;
     }
     let is_activating = match &machine.configuration {
-        ConfigurationState::New(progress) | ConfigurationState::Behind(progress) => {
+        New(progress) | Behind(progress) => {
             !machine.is_on_hold && progress.error == ApplyError::None
         }
-        ConfigurationState::Applied => machine.role == Role::ControlPlane,
-        _ => false,
+        Applied => machine.role == Role::ControlPlane,
+        Absent | Removing | Staging(_) | Staged(_) => false,
     };
     is_activating && (peer.is_learner || peer.name.contains("://"))
 }

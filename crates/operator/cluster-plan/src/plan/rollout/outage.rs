@@ -6,12 +6,11 @@
 
 use nico_api::kubernetes_cluster::Change;
 use nico_api::nixos_configuration::Step;
-use nico_distribution::{ApiServer, LocalEtcd};
 use nico_etcd::Quorum;
 
 use crate::observed::Workload;
 use crate::plan::etcd::Membership;
-use crate::plan::facts::Truth::{No, Yes};
+use crate::plan::facts::Truth::{No, Unknown, Yes};
 use crate::plan::readiness::{ConfigurationState, MachineState};
 use crate::role::Role;
 
@@ -21,7 +20,7 @@ use super::input::RolloutInput;
 
 /// Whether the API is unreachable or has never responded, and no host reports a ready API server.
 pub(super) fn is_down(input: &RolloutInput<'_>) -> bool {
-    let serves = |machine: &MachineState| machine.host.api_server == ApiServer::Ready;
+    let serves = |machine: &MachineState| machine.facts.serves_api == Yes;
     !input.is_reachable() && !input.machines.iter().chain(input.leavers()).any(serves)
 }
 
@@ -48,10 +47,12 @@ pub(super) fn nothing_to_join(input: &RolloutInput<'_>, machine: &MachineState) 
 /// Whether the voters that NICO can update and that may have their data, together with the others that still
 /// run, make a quorum.
 fn can_regain_quorum(input: &RolloutInput<'_>, etcd: &Membership) -> bool {
-    let can_repair = |it: &&MachineState| it.host.error.is_none() && it.facts.has_data != No;
-    let repairable = input.machines.iter().filter(can_repair);
+    let repairable = input
+        .machines
+        .iter()
+        .filter(|it| it.facts.may_restore_member());
     let others = input.leavers().chain(input.excluded);
-    let running = others.filter(|it| matches!(it.host.etcd, LocalEtcd::Running(_)));
+    let running = others.filter(|it| it.facts.runs_etcd == Yes);
     let votes = |it: &&MachineState| input.peer_of(it).is_some_and(|it| !it.is_learner);
     let quorum = Quorum {
         healthy: repairable.chain(running).filter(votes).count(),
@@ -67,7 +68,7 @@ pub(super) fn unverified_commit(
     machine: &MachineState,
 ) -> Option<Blocker> {
     let etcd = input.etcd.filter(|it| it.is_leaderless && is_down(input))?;
-    let runs_etcd = |it: &MachineState| matches!(it.host.etcd, LocalEtcd::Running(_));
+    let runs_etcd = |it: &MachineState| it.facts.runs_etcd == Yes;
     let other = input.machines.iter().find(|it| {
         let may_recover = runs_etcd(it) && can_regain_quorum(input, etcd);
         it.role == Role::ControlPlane && it.runs_commit && it.awaits_health_check() && !may_recover
@@ -90,20 +91,18 @@ pub(super) fn needs_other_control_planes(
     if !is_outage || !(is_applied || is_starting) {
         return false;
     }
-    match (&node.machine.host.etcd, input.etcd) {
-        (LocalEtcd::Running(_), Some(etcd)) => {
+    match (node.machine.facts.runs_etcd, input.etcd) {
+        (Yes, Some(etcd)) => {
             can_regain_quorum(input, etcd)
                 && etcd.is_leaderless
                 && input.workload.is_long_unreachable(input.now)
         }
-        (LocalEtcd::Unknown, _) => {
+        (Unknown, _) => {
             // If a majority was healthy when last seen, repairing the others cannot end the outage.
             let all = || cluster.of_role(Role::ControlPlane);
             let healthy = all().filter(|it| !it.machine.facts.needs_repair()).count();
-            is_applied
-                && node.machine.host.api_server == ApiServer::Unknown
-                && healthy <= all().count() / 2
+            is_applied && node.machine.facts.serves_api == Unknown && healthy <= all().count() / 2
         }
-        _ => false,
+        (Yes, None) | (No, _) => false,
     }
 }

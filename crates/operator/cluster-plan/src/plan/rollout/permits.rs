@@ -4,7 +4,7 @@ use nico_api::kubernetes_cluster::Change;
 
 use crate::action::Action;
 use crate::observed::ObjectVersion;
-use crate::plan::host::Operation;
+use crate::plan::disruptive_operation::Operation;
 use crate::plan::readiness::ApplyError;
 
 use super::disruption::{self, Disruption, Permit};

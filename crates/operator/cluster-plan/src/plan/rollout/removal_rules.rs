@@ -42,7 +42,8 @@ pub(super) fn machine(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Bloc
         if !input.is_complete || cluster.nodes.is_empty() {
             blockers.push(Blocker::MachinesMissing);
         }
-        let mut outdated = cluster.that(|it| !it.machine.is_current());
+        let mut outdated =
+            cluster.that(|it| !it.machine.is_up_to_date() || !it.machine.is_settled());
         outdated.extend(input.excluded.iter().filter(|it| !it.facts.is_serving()));
         let rebooting = cluster.that(|it| it.active == Some(Change::Reboot));
         blockers.extend(after(Change::Update, outdated));
@@ -112,7 +113,7 @@ pub(super) fn member(cluster: &ClusterState<'_>, peer: &Peer) -> Option<Blocker>
     if owner.is_some_and(|it| it.facts.has_data == No) && cluster.input.etcd?.has_leader() {
         return None;
     }
-    let owner = owner.filter(|it| it.facts.has_data != No && !it.disk.is_new);
+    let owner = owner.filter(|it| it.facts.has_data != No && it.facts.is_reinstalled != Yes);
     let busy = cluster
         .of_role(Role::ControlPlane)
         .filter(|it| peer.is_up && !it.is_draining())

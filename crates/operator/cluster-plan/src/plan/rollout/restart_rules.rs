@@ -6,7 +6,7 @@ use nico_api::kubernetes_cluster::Change;
 use nico_etcd::{Effect, Quorum};
 
 use crate::plan::etcd::{Membership, Peer};
-use crate::plan::facts::Truth::Yes;
+use crate::plan::facts::Truth::{No, Yes};
 use crate::plan::readiness::MachineState;
 use crate::role::Role;
 
@@ -151,7 +151,7 @@ pub(super) fn quorum_at_risk(
         Some(etcd) => {
             let own = input.peer_of(machine)?;
             // A member whose host cannot be inspected may well be up.
-            let is_hidden = !own.is_up && !own.is_learner && machine.host.error.is_some();
+            let is_hidden = !own.is_up && !own.is_learner && machine.facts.responds == No;
             let mut quorum = etcd.quorum();
             quorum.healthy += usize::from(is_hidden);
             (quorum, is_hidden || own.is_up && !own.is_learner)

@@ -48,7 +48,12 @@ impl Stage {
         match self {
             Self::Failed { has_recovered } => !has_recovered,
             Self::Draining | Self::Changing { .. } | Self::Verified => true,
-            _ => false,
+            Self::Joining
+            | Self::Leaving
+            | Self::Outdated
+            | Self::Staging
+            | Self::Staged
+            | Self::Current => false,
         }
     }
 
@@ -69,7 +74,7 @@ pub fn of(member: &MachineState, attempt: &str) -> Stage {
         ConfigurationState::Absent | ConfigurationState::New(_) => Stage::Joining,
         ConfigurationState::Removing => Stage::Leaving,
         _ if is_failed => Stage::Failed {
-            has_recovered: member.is_ready(),
+            has_recovered: member.is_settled(),
         },
         _ if !member.updated => Stage::Outdated,
         ConfigurationState::Applied if member.has_drifted => Stage::Outdated,
@@ -87,7 +92,7 @@ pub fn of(member: &MachineState, attempt: &str) -> Stage {
         ConfigurationState::Behind(_) | ConfigurationState::Applied => {
             match member.annotations.changing_since {
                 None => Stage::Current,
-                Some(_) if member.is_current() => Stage::Verified,
+                Some(_) if member.is_up_to_date() && member.is_settled() => Stage::Verified,
                 Some(since) => Stage::Changing { since },
             }
         }

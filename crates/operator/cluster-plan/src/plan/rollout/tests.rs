@@ -14,6 +14,8 @@ mod permits;
 mod removal;
 mod staging;
 
+use std::collections::BTreeMap;
+
 use nico_api::MachineOperation;
 use nico_api::NixosConfigurationSpec;
 use nico_api::kubernetes_cluster::{
@@ -30,9 +32,10 @@ use super::*;
 use crate::fixtures::at;
 use crate::observed::{Drain, DrainedPod, EtcdMember, Node, View, Workload};
 use crate::plan::etcd::{Membership, Peer};
+use crate::plan::evidence::Evidence;
 use crate::plan::facts::Facts;
 use crate::plan::health_check::Phase;
-use crate::plan::host::{Host, Operation};
+use crate::plan::host::Host;
 use crate::plan::join::JoinState;
 use crate::role::Role;
 use EtcdMember::{Healthy, Joining, Unhealthy};
@@ -145,8 +148,17 @@ pub(in crate::plan) fn member(line: &str) -> MachineState {
     }
 }
 
+pub(in crate::plan) fn reinstalled() -> Evidence {
+    Evidence {
+        has_new_machine_id: true,
+        has_lost_data: Some(true),
+        ..Evidence::default()
+    }
+}
+
 struct Case {
     members: Vec<MachineState>,
+    hosts: BTreeMap<String, Evidence>,
     excluded: Vec<MachineState>,
     leaving: Vec<Leaving>,
     workload: Workload,
@@ -170,6 +182,7 @@ impl Case {
                 ..View::default()
             }),
             members,
+            hosts: BTreeMap::new(),
             excluded: vec![],
             leaving: vec![],
             strategy: RolloutStrategy {
@@ -207,6 +220,15 @@ impl Case {
     fn drained(mut self) -> Self {
         self.strategy.drain.enabled = true;
         self
+    }
+
+    fn machine(&mut self, name: &str) -> &mut MachineState {
+        let mut members = self.members.iter_mut();
+        members.find(|it| it.machine.as_str() == name).unwrap()
+    }
+
+    fn host(&mut self, name: &str) -> &mut Evidence {
+        self.hosts.entry(name.to_owned()).or_default()
     }
 
     fn view(&mut self) -> &mut View {
@@ -282,7 +304,10 @@ impl Case {
             .iter_mut()
             .chain(leaving.iter_mut().map(|it| &mut it.machine));
         for machine in members.iter_mut().chain(others) {
-            machine.facts = Facts::of(machine, self.etcd.as_ref(), false);
+            let host = self.hosts.get(machine.machine.as_str()).cloned();
+            let host = host.unwrap_or_default();
+            machine.host.problem = host.problem();
+            machine.facts = Facts::of(machine, &host, self.etcd.as_ref());
         }
         plan(&RolloutInput {
             machines: &members,

@@ -1,7 +1,6 @@
 //! Updates of running machines: staging, drain, activation, and completion or rollback.
 
 use nico_api::kubernetes_cluster::{Change, FailurePolicy, RolloutOrder};
-use nico_distribution::LocalEtcd;
 
 use crate::action::Action;
 use crate::plan::readiness::{ConfigurationState, MachineState};
@@ -174,7 +173,7 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
             machine.facts.is_serving(),
             !machine.facts.needs_repair(),
             outage::goes_last(input, machine),
-            !matches!(machine.host.etcd, LocalEtcd::Down(_)),
+            !machine.facts.has_stopped_etcd(),
             !machine.facts.is_down(),
             peer.is_none_or(|peer| peer.problem.is_none()),
             peer.is_some_and(|peer| peer.is_leader),

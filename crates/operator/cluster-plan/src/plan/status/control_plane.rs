@@ -3,7 +3,6 @@
 use nico_api::condition::ConditionStatus;
 use nico_api::kubernetes_cluster::{ApiServerStatus, EtcdClusterStatus};
 use nico_api::reason::ClusterReason as Reason;
-use nico_distribution::ApiServer;
 
 use super::{ConditionState, Report};
 use crate::observed::Workload;
@@ -28,12 +27,12 @@ impl Report<'_> {
     pub(super) fn api_servers(&self) -> Vec<ApiServerStatus> {
         let control_planes = self.members(Role::ControlPlane);
         control_planes
-            .filter(|machine| machine.host.api_server != ApiServer::Unknown)
+            .filter(|machine| machine.facts.serves_api != Truth::Unknown)
             .map(|machine| ApiServerStatus {
                 machine: machine.machine.to_string(),
-                ready: machine.host.api_server == ApiServer::Ready,
+                ready: machine.facts.serves_api == Truth::Yes,
                 version: machine.host.version.clone(),
-                message: machine.host.api_problem().map(str::to_owned),
+                message: machine.api_problem().map(str::to_owned),
             })
             .collect()
     }

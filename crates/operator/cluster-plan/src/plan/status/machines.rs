@@ -4,11 +4,11 @@ use nico_api::condition::ConditionStatus;
 use nico_api::kubernetes_cluster::{PlaneStatus, conditions as kind};
 use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason as Reason;
-use nico_distribution::ApiServer;
 
 use super::{ConditionState, Report, count};
 use crate::observed::Workload;
 use crate::plan::actions;
+use crate::plan::facts::Truth;
 use crate::plan::installation::Installation;
 use crate::plan::readiness::{ConfigurationState, MachineState, NodeState};
 use crate::plan::selection::{Kept, PlaneSelection};
@@ -19,8 +19,7 @@ impl Report<'_> {
     /// server of a control plane node, which is checked on its host.
     fn counts_as_ready(&self, member: &MachineState) -> bool {
         member.is_ready()
-            && (!self.observed.has_stale_nodes(self.now)
-                || member.host.api_server == ApiServer::Ready)
+            && (!self.observed.has_stale_nodes(self.now) || member.facts.serves_api == Truth::Yes)
     }
 
     /// The machine's name and the reason why it is not ready; `None` if it is ready.
@@ -110,7 +109,7 @@ impl Report<'_> {
         let has_failing_api_server = |member: &&MachineState| {
             is_applied(member)
                 && member.node == NodeState::Ready
-                && member.host.api_problem().is_some()
+                && member.facts.serves_api == Truth::No
         };
         if members.iter().any(|member| member.is_stalled()) {
             Reason::ConfigurationFailed

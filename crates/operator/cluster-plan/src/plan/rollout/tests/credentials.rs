@@ -19,16 +19,11 @@ impl Case {
             let mut machine = member(&format!("{name} current down"));
             machine.node = NodeState::Missing(String::new());
             machine.observed_node = None;
-            machine.host.etcd = LocalEtcd::NoData;
+            case.host(name).etcd = LocalEtcd::NoData;
             machine.join.is_needed = true;
             case.members.push(machine);
         }
         case
-    }
-
-    fn machine(&mut self, name: &str) -> &mut MachineState {
-        let mut members = self.members.iter_mut();
-        members.find(|it| it.machine.as_str() == name).unwrap()
     }
 
     /// Records that an attempt of a machine failed `ago` seconds ago.
@@ -139,7 +134,7 @@ fn a_join_waits_until_the_cluster_can_take_it() {
         (
             |it| {
                 for name in ["cp-01", "cp-02"] {
-                    it.machine(name).host.api_server = ApiServer::NotReady(String::new());
+                    it.host(name).api_server = ApiServer::NotReady(String::new());
                 }
             },
             BlockerReason::ControlPlaneUnhealthy,
@@ -179,7 +174,7 @@ fn the_member_of_a_failed_join_is_removed_unless_the_host_can_resume() {
     let running = case().with_operation("cp-03", 1, OperationPhase::Running);
     assert_eq!(running.moves(), NOTHING);
     let mut has_data = case();
-    has_data.machine("cp-03").host.etcd = LocalEtcd::Down(String::new());
+    has_data.host("cp-03").etcd = LocalEtcd::Down(String::new());
     assert_eq!(has_data.moves(), ["request join of cp-03"]);
 }
 

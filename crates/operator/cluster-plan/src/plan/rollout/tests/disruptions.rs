@@ -14,7 +14,7 @@ fn a_control_plane_node_with_a_failed_api_server_blocks_the_others_and_is_repair
     let with_failed_second = |second| {
         let lines = ["cp-01 staged ready", second, "cp-03 staged ready"];
         let mut case = Case::of(&lines).observed(Distribution::Kubeadm, &THREE);
-        case.members[1].host.api_server = ApiServer::NotReady("refused".to_owned());
+        case.host("cp-02").api_server = ApiServer::NotReady("refused".to_owned());
         case
     };
     let case = with_failed_second("cp-02 current ready");
@@ -23,7 +23,7 @@ fn a_control_plane_node_with_a_failed_api_server_blocks_the_others_and_is_repair
     assert_eq!(case.step().state, State::Unhealthy);
     let mut case = with_failed_second("cp-02 staged ready");
     assert_eq!(case.moves(), ["activate cp-02"]);
-    case.members[1].host.has_just_failed = true;
+    case.host("cp-02").has_just_failed = true;
     assert_eq!(case.moves(), NOTHING, "the API server may only be slow");
 }
 
@@ -33,8 +33,8 @@ fn an_update_that_caused_an_outage_does_not_reach_a_second_control_plane_node() 
     let mut case = Case::of(&lines)
         .observed(Distribution::K3s, &THREE[..2])
         .unreachable();
-    case.members[0].host.etcd = LocalEtcd::Down("refused".to_owned());
-    case.members[1].host.api_server = ApiServer::NotReady("etcd failed".to_owned());
+    case.host("cp-01").etcd = LocalEtcd::Down("refused".to_owned());
+    case.host("cp-02").api_server = ApiServer::NotReady("etcd failed".to_owned());
     assert_eq!(case.moves(), NOTHING);
 }
 
@@ -101,7 +101,7 @@ fn a_rollback_waits_while_the_quorum_needs_the_member() {
         ];
         let members = [THREE[0], THREE[1], ("cp-03", third)];
         let mut case = Case::of(&lines).observed(Distribution::Kubeadm, &members);
-        case.members[0].host.api_server = ApiServer::NotReady("refused".to_owned());
+        case.host("cp-01").api_server = ApiServer::NotReady("refused".to_owned());
         case.members[0].annotations.changing_since = Some(at(NOW - 1000));
         let has_rollback = case.moves().contains(&"roll back cp-01".to_owned());
         assert_eq!(has_rollback, rolls_back);
@@ -208,7 +208,7 @@ fn a_reinstalled_control_plane_node_does_not_rejoin_while_another_one_joins() {
     ] {
         let mut case = Case::of(&["cp-01 current ready", "cp-02 staged down", third])
             .observed(Distribution::K3s, &[("cp-01", Healthy)]);
-        case.members[1].host.etcd = LocalEtcd::NoData;
+        case.host("cp-02").etcd = LocalEtcd::NoData;
         assert_eq!(case.moves(), expected, "{third}");
     }
 }

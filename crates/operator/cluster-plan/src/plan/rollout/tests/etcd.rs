@@ -65,7 +65,7 @@ fn a_control_plane_node_that_has_left_etcd_is_stopped_even_if_the_api_is_unreach
     let mut case = case
         .observed(Distribution::K3s, &three(Healthy)[..2])
         .unreachable();
-    case.leaving[0].machine.host.etcd = LocalEtcd::Down("refused".to_owned());
+    case.host("cp-03").etcd = LocalEtcd::Down("refused".to_owned());
     assert_eq!(case.moves(), ["remove cp-03"]);
 }
 
@@ -89,7 +89,7 @@ fn the_member_of_a_wiped_machine_is_removed_before_the_machine_joins_again() {
         let case = Case::of(&[TWO[0], TWO[1], line]);
         let mut case = case.observed(Distribution::K3s, &three(third));
         case.members[2].observed_node = None;
-        case.members[2].host.etcd = LocalEtcd::NoData;
+        case.host("cp-03").etcd = LocalEtcd::NoData;
         case
     };
     let case = emptied("cp-03 new-staged down", Unhealthy);

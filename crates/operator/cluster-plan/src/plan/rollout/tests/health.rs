@@ -44,11 +44,11 @@ fn a_control_plane_node_is_rolled_back_if_its_api_server_etcd_or_kubelet_version
     type Fault = fn(&mut Case);
     let faults: [(Fault, &str); 4] = [
         (
-            |case| case.members[0].host.api_server = ApiServer::NotReady("refused".to_owned()),
+            |case| case.host("cp-01").api_server = ApiServer::NotReady("refused".to_owned()),
             "its API server is not ready: refused",
         ),
         (
-            |case| case.members[0].host.error = Some("timed out".to_owned()),
+            |case| case.host("cp-01").inspection = Some(Err("timed out".to_owned())),
             "its API server cannot be checked",
         ),
         (

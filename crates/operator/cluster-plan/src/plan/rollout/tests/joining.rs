@@ -156,7 +156,7 @@ fn the_node_of_an_earlier_installation_is_removed_once_it_is_down() {
     for (state, expected) in [("ready", &[][..]), ("down", &["delete node of cp-02"])] {
         let line = format!("cp-02 changing {state}");
         let mut case = Case::of(&["cp-01 current ready", &line]);
-        case.members[1].disk.is_new = true;
+        *case.host("cp-02") = reinstalled();
         assert_eq!(case.moves(), expected, "{state}");
     }
 }
@@ -187,7 +187,7 @@ fn no_control_plane_joins_while_another_one_activates_an_update() {
 fn a_failed_join_keeps_its_node_while_the_host_cannot_be_inspected() {
     for (error, deletes) in [(None, true), (Some("no route to host"), false)] {
         let mut case = Case::of(&["cp-01 current ready", "cp-02 new-failed down"]);
-        case.members[1].host.error = error.map(str::to_owned);
+        case.host("cp-02").inspection = error.map(|it| Err(it.to_owned()));
         let has_deletion = case.moves().contains(&"delete node of cp-02".to_owned());
         assert_eq!(has_deletion, deletes, "{error:?}");
     }
@@ -249,7 +249,7 @@ fn the_node_of_a_reinstalled_machine_stays_while_paused_or_without_a_quorum() {
         ];
         let members = [("cp-01", Healthy), ("cp-02", Unhealthy), ("cp-03", third)];
         let mut case = Case::of(&lines).observed(Distribution::K3s, &members);
-        case.members[1].disk.is_new = true;
+        *case.host("cp-02") = reinstalled();
         case.paused = paused;
         assert_eq!(case.moves(), expected, "{paused} {third:?}");
     }

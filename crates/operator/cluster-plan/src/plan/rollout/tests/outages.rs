@@ -79,13 +79,13 @@ fn a_fix_reaches_the_next_control_plane_node_while_the_first_waits_for_a_quorum(
         }
         case.peers()[0].is_leader = false;
         case.etcd.as_mut().unwrap().is_leaderless = true;
-        case.members[0].host.etcd = local;
+        case.host("cp-01").etcd = local;
         case.members[0].configuration = ConfigurationState::Behind(Progress {
             step: Some(nico_api::nixos_configuration::Step::Activate),
             ..Progress::default()
         });
-        for member in case.members.iter_mut().rev().take(unreachable) {
-            member.host.error = Some("no route to host".to_owned());
+        for name in &["cp-03", "cp-02"][..unreachable] {
+            case.host(name).inspection = Some(Err("no route to host".to_owned()));
         }
         case
     };
@@ -116,11 +116,11 @@ fn stopped_control_plane(first: EtcdMember, data: LocalEtcd) -> Case {
         .observed(Distribution::K3s, &members)
         .unreachable();
     case.peers()[0].is_leader = false;
-    for member in &mut case.members {
-        member.host.api_server = ApiServer::NotReady("connection refused".to_owned());
-        member.host.etcd = LocalEtcd::Down("connection refused".to_owned());
+    for (name, _) in members {
+        case.host(name).api_server = ApiServer::NotReady("connection refused".to_owned());
+        case.host(name).etcd = LocalEtcd::Down("connection refused".to_owned());
     }
-    case.members[0].host.etcd = data;
+    case.host("cp-01").etcd = data;
     case
 }
 
@@ -145,9 +145,9 @@ fn a_node_without_data_waits_for_a_cluster_to_join_unless_all_data_is_lost() {
         (LocalEtcd::NoData, &["activate cp-01"]),
     ] {
         let mut case = stopped_control_plane(Unhealthy, LocalEtcd::NoData);
-        for other in &mut case.members[1..] {
-            other.host.is_available = false;
-            other.host.etcd = others.clone();
+        for name in ["cp-02", "cp-03"] {
+            case.machine(name).host.is_available = false;
+            case.host(name).etcd = others.clone();
         }
         assert_eq!(case.moves(), expected, "{others:?}");
         let is_explained = case.waits_for().contains("it has no etcd data");
@@ -160,15 +160,16 @@ fn an_unverified_commit_does_not_reach_the_last_member_but_a_new_one_does() {
     for (is_same_commit, expected) in [(true, &[][..]), (false, &["activate cp-03"])] {
         let mut case = stopped_control_plane(Unhealthy, LocalEtcd::Unknown);
         case.etcd.as_mut().unwrap().is_leaderless = true;
-        for lost in &mut case.members[..2] {
-            lost.host = Host {
-                error: Some("no route to host".to_owned()),
-                ..Host::default()
+        for lost in ["cp-01", "cp-02"] {
+            case.machine(lost).host.is_available = false;
+            *case.host(lost) = Evidence {
+                inspection: Some(Err("no route to host".to_owned())),
+                ..Evidence::default()
             };
         }
         case.members[0].runs_commit = is_same_commit;
         case.members[0].annotations.changing_since = Some(at(NOW - 100));
-        case.members[2].host.etcd = LocalEtcd::Running(nico_etcd::Report::default());
+        case.host("cp-03").etcd = LocalEtcd::Running(nico_etcd::Report::default());
         assert_eq!(case.moves(), expected);
     }
 }

@@ -1,0 +1,66 @@
+//! The state of a MachineOperation that has to pass the disruption check.
+
+use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
+use nico_api::kubernetes_cluster::Change;
+use nico_api::machine_operation::OperationPhase;
+use nico_api::{MachineOperation, labels};
+use nico_etcd::MemberId;
+
+use super::health_check::HealthCheck;
+
+/// A reboot, a restart, or a user's removal of an etcd member.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Operation {
+    /// The operation's name.
+    pub name: String,
+    /// The operation's uid.
+    pub uid: String,
+    /// The operation's resourceVersion.
+    pub version: String,
+    /// The etcd member that the operation removes; `None` for a reboot or a restart.
+    pub etcd_member: Option<MemberId>,
+    /// Whether the operation has been approved.
+    pub is_approved: bool,
+    /// The expiry of the approval's permit; `None` for a user's own approval.
+    pub permit_expires: Option<Timestamp>,
+    /// Whether the operation has started.
+    pub has_started: bool,
+    /// The time at which the operation succeeded or failed.
+    pub finished_at: Option<Timestamp>,
+    /// The evidence that the node is healthy afterwards.
+    pub health_check: HealthCheck,
+}
+
+impl Operation {
+    /// The kind of change that the operation makes.
+    pub(super) fn change(&self) -> Change {
+        match self.etcd_member {
+            Some(_) => Change::Remove,
+            None => Change::Reboot,
+        }
+    }
+
+    /// Returns `None` for an operation that needs no approval.
+    pub(super) fn of(operation: &MachineOperation) -> Option<Self> {
+        let status = operation.status.as_ref();
+        let is_users = !operation.labels().contains_key(labels::CLUSTER);
+        let member = operation
+            .spec
+            .etcd_member
+            .as_ref()
+            .filter(|_| is_users && !operation.is_finished());
+        let etcd_member = member.and_then(|id| id.parse().ok());
+        (operation.spec.type_.is_disruptive() || etcd_member.is_some()).then(|| Self {
+            version: operation.resource_version().unwrap_or_default(),
+            etcd_member,
+            permit_expires: labels::permit_expiry(operation),
+            has_started: operation.phase() != OperationPhase::Pending,
+            name: operation.name_any(),
+            uid: operation.uid().unwrap_or_default(),
+            is_approved: operation.is_approved(),
+            finished_at: status.and_then(|status| Some(status.finished_at.as_ref()?.0)),
+            health_check: HealthCheck::parse(operation.annotations().get(labels::HEALTH_CHECK)),
+        })
+    }
+}
