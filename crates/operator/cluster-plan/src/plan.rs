@@ -3,7 +3,7 @@
 //! - [`queries`]: the queries to send to the workload cluster and the hosts
 //! - [`inventory`]: the snapshot indexed by machine; [`etcd`]: the etcd members
 //! - `assessment`: combines the following into the input of the rollout
-//! - [`selection`]: selects machines, claims and releases them
+//! - [`selection`]: selects machines, claims and releases them; `leaving`: those that are no longer selected
 //! - [`installation`]: decides whether a machine may be wiped
 //! - [`adoption`]: verifies the machines of a cluster that NICO did not create
 //! - [`cluster_init`]: the init node, and the join targets of the other machines
@@ -46,6 +46,7 @@ mod identity;
 pub mod installation;
 pub mod inventory;
 pub mod join;
+mod leaving;
 mod lost_kubeconfig;
 mod moves;
 mod node_state;
@@ -76,7 +77,6 @@ use nico_api::labels;
 use crate::action::Action;
 use crate::observed::Observed;
 
-use assessment::leaving;
 use inventory::Inventory;
 use requeue::requeue_after;
 

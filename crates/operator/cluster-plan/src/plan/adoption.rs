@@ -21,11 +21,12 @@ use crate::naming::short;
 use crate::observed::{KubeconfigState, Observed, Source, Workload};
 use crate::role::Role;
 
+use super::deletion;
 use super::facts::Truth::{No, Yes};
 use super::identity::describe_search;
 use super::inventory::Inventory;
+use super::leaving::leaving;
 use super::selection::Selection;
-use super::{deletion, leaving};
 
 const NOT_A_WORKER: &str = "is listed as a worker, but runs an API server or an etcd member";
 

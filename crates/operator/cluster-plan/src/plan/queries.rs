@@ -3,6 +3,8 @@
 //!
 //! The controller runs the queries and adds the results to the snapshot; it makes no decisions itself.
 
+mod kubeconfig;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,19 +15,20 @@ use nico_api::reason::BlockerClass;
 use nico_api::{Machine, MachineOperation, NixosConfiguration};
 use nico_distribution::Distribution;
 
-use crate::kubeconfig::Contents;
-use crate::observed::{Claim, KubeconfigState, Observed, Published, Workload};
+use crate::observed::{Claim, Observed, Workload};
 use crate::role::Role;
 
 use super::annotations::RolloutAnnotations;
 use super::disruptive_operation::Operation;
-use super::facts::Truth;
 use super::inventory::{Inventory, MachineView};
 use super::join::is_join;
-use super::renewal::{self, Need};
-use super::{deletion, leaving, readiness, selection};
+use super::leaving::leaving;
+use super::{deletion, readiness, selection};
 
 pub use super::lost_kubeconfig::without_kubeconfig;
+pub use kubeconfig::{
+    KubeconfigQuery, first_kubeconfig, kubeconfig_sources, replacement_kubeconfig,
+};
 
 /// Whether an update, join, removal or disruptive operation is pending or in progress. If so, the controller
 /// reads Pods and etcd members from the workload cluster in addition to its Nodes.
@@ -147,83 +150,4 @@ pub fn inspection_interval(observed: &Observed) -> Duration {
             || members.any(|member| member.learner || !member.healthy)
     });
     Duration::from_secs(if is_awaited { 3 } else { 20 })
-}
-
-/// The machines from which to read the first kubeconfig, in order.
-pub fn first_kubeconfig(observed: &Observed) -> Vec<MachineName> {
-    let inventory = Inventory::of(observed);
-    let mut control_plane = selection::select(&inventory).control_plane.members;
-    if !matches!(observed.kubeconfig, KubeconfigState::Published(_)) && observed.has_responded() {
-        // A node that is being replaced may be the only one that still has the deleted kubeconfig.
-        let mut others = hosts_to_inspect(observed);
-        others.retain(|it| !control_plane.contains(it));
-        control_plane.extend(others);
-    }
-    let configured = kubeconfig_sources(&inventory, &control_plane);
-    match configured.is_empty() && observed.cluster.spec.adopted {
-        true => control_plane,
-        false => configured,
-    }
-}
-
-/// A query for a kubeconfig that could replace the published one.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct KubeconfigQuery {
-    /// The machines to try, in order.
-    pub machines: Vec<MachineName>,
-    need: Option<Need>,
-}
-
-impl KubeconfigQuery {
-    /// Whether `found` is good enough that the remaining machines need not be tried.
-    pub fn is_satisfied_by(&self, published: &Published, found: &Contents) -> bool {
-        renewal::is_best(published, self.need, found)
-    }
-}
-
-/// Returns a query for a replacement kubeconfig once per `interval`, and on every reconcile while the
-/// published one is broken. `last` is the time of the previous query.
-pub fn replacement_kubeconfig(
-    observed: &Observed,
-    published: &Published,
-    last: Option<Timestamp>,
-    interval: Duration,
-    now: Timestamp,
-) -> Option<KubeconfigQuery> {
-    let need = renewal::need(published, &observed.workload, now);
-    let interval = i64::try_from(interval.as_millis()).unwrap_or(i64::MAX);
-    let is_due = last.is_none_or(|last| now.as_millisecond() - last.as_millisecond() >= interval);
-    // The machine that the kubeconfig came from may be about to leave the cluster.
-    let is_leaving = published.machine.as_ref().is_some_and(|machine| {
-        let status = observed.cluster.status.iter();
-        let mut selected = status
-            .flat_map(|it| &it.selected_control_plane_machines)
-            .peekable();
-        selected.peek().is_some() && !selected.any(|name| name == machine.as_str())
-    });
-    let is_urgent = is_leaving || need.is_some_and(|need| need != Need::Expiring);
-    (is_due || is_urgent).then(|| KubeconfigQuery {
-        machines: renewal::sources(published, need, first_kubeconfig(observed)),
-        need,
-    })
-}
-
-/// The control plane nodes that may have a kubeconfig, in the order in which to try them: those that have
-/// joined or, if their configurations were lost as well, those that may have.
-pub fn kubeconfig_sources(
-    inventory: &Inventory<'_>,
-    control_plane: &[MachineName],
-) -> Vec<MachineName> {
-    let with = |truth| {
-        let all = control_plane.iter();
-        Vec::from_iter(
-            all.filter(|it| inventory.facts(it).has_joined == truth)
-                .cloned(),
-        )
-    };
-    let joined = with(Truth::Yes);
-    match joined.is_empty() && inventory.observed.has_responded() {
-        true => with(Truth::Unknown),
-        false => joined,
-    }
 }

@@ -240,6 +240,11 @@ impl MachineState {
         self
     }
 
+    /// Whether the activation of the current spec has failed.
+    pub(super) fn has_failed(&self) -> bool {
+        !self.is_on_hold && self.progress().is_some_and(|it| it.error.is_failure())
+    }
+
     /// Whether an attempt to apply the configuration is suspended for lack of a permit.
     pub(super) fn awaits_permit(&self) -> bool {
         self.progress()

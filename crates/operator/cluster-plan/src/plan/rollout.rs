@@ -13,10 +13,10 @@
 //! - [`blocker`]: the reasons to wait; [`skew`]: joins that wait for an upgrade
 //! - [`update`], [`joining`], [`departure`]: the changes; [`permits`]: operations, and changes that are late
 //! - [`join_operations`]: the joins of hosts that need credentials; [`reconfigure`]: new join targets
-//! - [`order`]: whether workers or control plane nodes are updated first; [`drain`]: draining Nodes
+//! - [`order`]: whether workers or control plane nodes are updated first; [`turns`]: the next machines
 //! - [`health`]: the health check after a change; [`failure`]: failed updates
 //! - [`membership`]: the removal of etcd members; [`outage`]: repairs while no API server works
-//! - [`state`]: the state of the rollout
+//! - [`drain`]: draining Nodes; [`leftovers`]: Nodes of earlier installations; [`state`]: the state of the rollout
 
 mod blocker;
 mod cluster;
@@ -29,6 +29,7 @@ mod input;
 mod join_operations;
 mod join_rules;
 mod joining;
+mod leftovers;
 mod membership;
 mod order;
 mod outage;
@@ -39,6 +40,7 @@ mod restart_rules;
 mod skew;
 mod stage;
 mod state;
+mod turns;
 mod update;
 
 use nico_api::kubernetes_cluster::Change;
@@ -211,7 +213,7 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
     update::advance(&mut planner, failure.is_some());
     permits::approve(&mut planner);
     let order = match failure {
-        None => update::start(&mut planner),
+        None => turns::start(&mut planner),
         Some(_) => None,
     };
     departure::plan(&mut planner);
@@ -225,7 +227,7 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
         in_progress: in_progress.map(|it| it.machine.machine.clone()).collect(),
         remarks: order
             .iter()
-            .flat_map(|order| update::remarks(&planner.cluster, order))
+            .flat_map(|order| turns::remarks(&planner.cluster, order))
             .collect(),
         moves: planner.moves,
         blocked: planner.blocked,

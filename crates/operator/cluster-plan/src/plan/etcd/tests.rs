@@ -2,10 +2,12 @@
 
 use nico_api::condition;
 use nico_api::kubernetes_cluster::conditions::{ETCD_HEALTHY, READY};
-use nico_distribution::{ApiServer, Distribution, Inspection};
+use nico_distribution::{ApiServer, Distribution, Inspection, LocalEtcd};
+use nico_etcd::{Member, Report};
 
 use super::*;
 use crate::fixtures::{World, at, name, named, reachable};
+use crate::observed::{Node, Workload};
 
 const THREE: [&str; 3] = ["cp-01", "cp-02", "cp-03"];
 

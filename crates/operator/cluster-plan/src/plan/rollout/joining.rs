@@ -3,11 +3,8 @@
 //! A host that needs credentials joins only after its activation: see [`join_operations`].
 
 use nico_api::kubernetes_cluster::Change;
-use nico_distribution::Distribution;
 
-use crate::action::{Action, NodeRemoval};
-use crate::observed::Workload;
-use crate::plan::facts::Truth::{No, Unknown, Yes};
+use crate::plan::facts::Truth::{Unknown, Yes};
 use crate::plan::health_check::HealthCheck;
 use crate::plan::readiness::{ConfigurationState, MachineState};
 use crate::role::Role;
@@ -15,7 +12,7 @@ use crate::role::Role;
 use super::cluster::RolloutNode;
 use super::disruption::Disruption;
 use super::input::RolloutInput;
-use super::{Move, Planner, Stage, departure, join_operations, skew};
+use super::{Move, Planner, Stage, join_operations, leftovers, skew};
 
 /// Plans first configurations and the cleanup after earlier installations.
 pub(super) fn plan(planner: &mut Planner<'_>) {
@@ -35,45 +32,7 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
         }
     }
     for node in nodes.iter().filter(|_| !paused) {
-        forget_earlier_installation(planner, node);
-    }
-}
-
-/// Deletes the Node and the node password that a machine had before it was reinstalled, or before its
-/// first activation was rolled back. k3s refuses the machine while they exist.
-fn forget_earlier_installation(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
-    let (input, machine) = (planner.cluster.input, node.machine);
-    let Workload::Reachable(view) = input.workload else {
-        return;
-    };
-    let was_restaged = machine.is_on_hold && machine.annotations.changing_since.is_some();
-    // An unreachable host may have kept its failed system, and its etcd member.
-    let was_rolled_back = node.stage == Stage::Joining
-        && (was_restaged || has_failed(machine))
-        && machine.facts.responds != No;
-    let cause = match machine.facts.is_reinstalled == Yes {
-        true => Some(NodeRemoval::Reinstalled),
-        false => was_rolled_back.then_some(NodeRemoval::JoinFailed),
-    };
-    if let Some(cause) = cause.filter(|_| machine.facts.is_down()) {
-        departure::forget_node(planner, machine, cause);
-    }
-    let suffix = input
-        .distribution
-        .and_then(Distribution::node_password_suffix);
-    if let Some(suffix) = suffix
-        && machine.observed_node.is_none()
-        && (was_rolled_back || node.has_yet_to_join())
-    {
-        let name = format!("{}{suffix}", machine.machine);
-        if let Some(uid) = view.node_passwords.get(&name) {
-            let deletion = Action::DeleteNodePassword {
-                machine: machine.machine.clone(),
-                name,
-                uid: uid.clone(),
-            };
-            planner.push(machine, Move::Act(deletion));
-        }
+        leftovers::delete(planner, node);
     }
 }
 
@@ -92,7 +51,7 @@ fn advance(planner: &mut Planner<'_>, machine: &MachineState) {
     }
     let is_released =
         !is_absent && machine.updated && !machine.is_on_hold && !machine.awaits_permit();
-    if is_released && !has_failed(machine) {
+    if is_released && !machine.has_failed() {
         return;
     }
     // Only the health check shows that a member that NICO cannot see still works.
@@ -117,10 +76,6 @@ fn advance(planner: &mut Planner<'_>, machine: &MachineState) {
     };
     planner.cluster.admitted.push(machine.machine.clone());
     planner.push(machine, step);
-}
-
-fn has_failed(machine: &MachineState) -> bool {
-    !machine.is_on_hold && machine.progress().is_some_and(|it| it.error.is_failure())
 }
 
 /// The repair rule for a machine that may or may not have joined: in a long outage, a stopped control plane node

@@ -1,0 +1,70 @@
+//! Finds the machines that are leaving a cluster, and those that only have to be released.
+
+use nico_api::names::MachineName;
+
+use crate::role::Role;
+
+use super::inventory::Inventory;
+use super::readiness::MachineState;
+use super::rollout::Leaving;
+use super::selection::Selection;
+
+use super::{deletion, readiness};
+
+/// The machines that have a configuration but are no longer part of the cluster. A machine that the
+/// spec names but that does not exist counts as missing, not as leaving.
+pub(super) fn leaving(inventory: &Inventory<'_>, selection: &Selection) -> Vec<Leaving> {
+    let observed = inventory.observed;
+    let planes = [&selection.control_plane, &selection.workers];
+    let unclaimed = inventory
+        .iter()
+        .filter(|(_, it)| it.claim.is_none())
+        .count();
+    let named: Vec<String> = [
+        Some(observed.cluster.spec.control_plane.clone()),
+        observed.cluster.spec.data_plane.clone(),
+    ]
+    .into_iter()
+    .flatten()
+    .flat_map(|plane| plane.machines.unwrap_or_default())
+    .collect();
+    observed
+        .configurations
+        .values()
+        .filter_map(|configuration| {
+            let machine: MachineName = configuration.spec.machine_ref.name.parse().ok()?;
+            let is_member = planes.iter().any(|plane| plane.members.contains(&machine));
+            let is_deselected = planes.iter().any(|plane| plane.leaving.contains(&machine));
+            let is_named = named.iter().any(|name| name == machine.as_str());
+            (!is_member && (is_deselected || !is_named)).then(|| Leaving {
+                is_forced: inventory.get(&machine).machine.is_none() && unclaimed == 1,
+                is_claimed: is_deselected,
+                machine: readiness::machine_state(
+                    inventory,
+                    &machine,
+                    deletion::role_of(configuration),
+                    None,
+                ),
+            })
+        })
+        .collect()
+}
+
+/// The machines that have only their claim left. A Node that also matches a member belongs to that member.
+pub(super) fn released(
+    inventory: &Inventory<'_>,
+    selection: &Selection,
+    members: &[MachineState],
+) -> Vec<MachineState> {
+    let state = |name| {
+        let role = inventory.get(name).claim.unwrap_or(Role::Worker);
+        let mut state = readiness::machine_state(inventory, name, role, None);
+        state.observed_node.take_if(|node| {
+            members
+                .iter()
+                .any(|it| it.observed_node.as_ref() == Some(node))
+        });
+        state
+    };
+    selection.releases.iter().map(state).collect()
+}

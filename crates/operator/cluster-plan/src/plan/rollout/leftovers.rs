@@ -1,0 +1,47 @@
+//! Deletes the Node and the node password that a machine had before it was reinstalled, or before its first
+//! activation was rolled back. k3s refuses the machine while they exist.
+
+use nico_distribution::Distribution;
+
+use crate::action::{Action, NodeRemoval};
+use crate::observed::Workload;
+use crate::plan::facts::Truth::{No, Yes};
+
+use super::cluster::RolloutNode;
+use super::{Move, Planner, Stage, departure};
+
+pub(super) fn delete(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
+    let (input, machine) = (planner.cluster.input, node.machine);
+    let Workload::Reachable(view) = input.workload else {
+        return;
+    };
+    let was_restaged = machine.is_on_hold && machine.annotations.changing_since.is_some();
+    // An unreachable host may have kept its failed system, and its etcd member.
+    let was_rolled_back = node.stage == Stage::Joining
+        && (was_restaged || machine.has_failed())
+        && machine.facts.responds != No;
+    let cause = match machine.facts.is_reinstalled == Yes {
+        true => Some(NodeRemoval::Reinstalled),
+        false => was_rolled_back.then_some(NodeRemoval::JoinFailed),
+    };
+    if let Some(cause) = cause.filter(|_| machine.facts.is_down()) {
+        departure::forget_node(planner, machine, cause);
+    }
+    let suffix = input
+        .distribution
+        .and_then(Distribution::node_password_suffix);
+    if let Some(suffix) = suffix
+        && machine.observed_node.is_none()
+        && (was_rolled_back || node.has_yet_to_join())
+    {
+        let name = format!("{}{suffix}", machine.machine);
+        if let Some(uid) = view.node_passwords.get(&name) {
+            let deletion = Action::DeleteNodePassword {
+                machine: machine.machine.clone(),
+                name,
+                uid: uid.clone(),
+            };
+            planner.push(machine, Move::Act(deletion));
+        }
+    }
+}
