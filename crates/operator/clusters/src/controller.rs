@@ -1,8 +1,9 @@
-//! Sets up the controller: its watches, triggers and error policy.
+//! Sets up the controller: its watches and triggers.
+
+mod errors;
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
 use futures::StreamExt;
 use k8s_openapi::api::core::v1::Secret;
@@ -13,11 +14,8 @@ use kube::runtime::watcher::Config;
 use kube::runtime::{WatchStreamExt, reflector, watcher};
 use kube::{Api, ResourceExt};
 use nico_api::{MachineOperation, labels};
-use nico_runtime::backoff::Backoff;
-use nico_runtime::category::{Categorized, Category};
 use nico_runtime::causes::chain;
 use nico_runtime::context::Context;
-use nico_runtime::events::{Event, EventKind, Events};
 use nico_runtime::paging::small_pages;
 use nico_runtime::shutdown::before_sync;
 use nico_runtime::unreadable::Unreadable;
@@ -33,19 +31,6 @@ use crate::settings::Settings;
 use crate::source::Sources;
 use crate::triggers::{self, GuardedCluster, GuardedConfiguration, GuardedMachine};
 use crate::workload::Workloads;
-
-/// Backoff after a write conflict. A retry can succeed immediately; the short, jittered delay only
-/// keeps two competing clusters from retrying in lockstep.
-const CONFLICT_BACKOFF: Backoff = Backoff {
-    base: Duration::from_millis(100),
-    max: Duration::from_secs(2),
-};
-
-/// Backoff after any other error.
-const FAILURE_BACKOFF: Backoff = Backoff {
-    base: Duration::from_secs(2),
-    max: Duration::from_secs(60),
-};
 
 /// The error returned when the cluster controller stops unexpectedly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -154,7 +139,7 @@ pub async fn run_with(
             triggers::clusters_of_operation(&clusters_with_operations, &operation)
         })
         .graceful_shutdown_on(context.shutdown.clone().cancelled_owned())
-        .run(reconcile, error_policy, state)
+        .run(reconcile, errors::error_policy, state)
         .take_until(stopped_before_sync)
         .take_until(before_sync(context.shutdown.clone(), machines))
         .for_each(|result| async move {
@@ -240,66 +225,4 @@ async fn reconcile(cluster: Arc<GuardedCluster>, state: Arc<State>) -> Result<Ac
         Some(wait) => Action::requeue(wait.mul_f64(0.9 + 0.2 * rand::random::<f64>())),
         None => Action::await_change(),
     })
-}
-
-#[allow(
-    clippy::needless_pass_by_value,
-    reason = "kube::runtime requires this signature"
-)]
-fn error_policy(cluster: Arc<GuardedCluster>, error: &Error, state: Arc<State>) -> Action {
-    let namespace = cluster.namespace().unwrap_or_default();
-    let name = cluster.name_any();
-    let category = error.category();
-    let failures = state.failed(ObjectRef::from_obj(cluster.as_ref()));
-    state
-        .reconciler
-        .metrics
-        .failed(&namespace, &name, category.as_str());
-    let text = chain(error);
-    let backoff = match category {
-        Category::Conflict => {
-            tracing::debug!(
-                namespace,
-                cluster = name,
-                error = text,
-                "reconcile failed, retrying"
-            );
-            CONFLICT_BACKOFF
-        }
-        Category::Transient | Category::Waiting => {
-            tracing::warn!(
-                namespace,
-                cluster = name,
-                error = text,
-                "reconcile failed, retrying"
-            );
-            FAILURE_BACKOFF
-        }
-        Category::InvalidInput | Category::Bug => {
-            tracing::error!(
-                namespace,
-                cluster = name,
-                error = text,
-                "reconcile failed and needs manual intervention"
-            );
-            publish_warning(state.reconciler.context.events.clone(), cluster, text);
-            FAILURE_BACKOFF
-        }
-    };
-    Action::requeue(backoff.delay(failures, rand::random()))
-}
-
-/// Publishes a Warning Event in the background, so that the error policy does not block.
-fn publish_warning(events: Events, cluster: Arc<GuardedCluster>, note: String) {
-    tokio::spawn(async move {
-        if let Ok(cluster) = &cluster.0 {
-            let event = Event {
-                kind: EventKind::Warning,
-                reason: "ReconcileFailed",
-                action: "Reconcile",
-                note,
-            };
-            events.publish(cluster, event).await;
-        }
-    });
 }

@@ -4,11 +4,12 @@
 mod configurations;
 mod drain;
 mod machines;
+mod requests;
 mod secrets;
 
 use k8s_openapi::api::core::v1::{Node, Secret};
 use k8s_openapi::jiff::Timestamp;
-use kube::api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions};
+use kube::api::PostParams;
 use kube::core::NamespaceResourceScope;
 use kube::{Api, Client, Resource, ResourceExt};
 use nico_api::names::MachineName;
@@ -20,6 +21,8 @@ use serde_json::{Value, json};
 use crate::action::Action;
 use crate::observed::ObjectVersion;
 use crate::workload::k0s;
+
+use requests::{delete, is_status, patch_if_exists};
 
 /// The error returned by a failed action.
 #[derive(Debug, thiserror::Error)]
@@ -275,51 +278,4 @@ impl<'a> Executor<'a> {
             .clone()
             .ok_or(ExecuteError::NoWorkloadClient)
     }
-}
-
-/// Deletes the object with this UID. Succeeds if the object is already gone or has been replaced.
-async fn delete<K>(api: &Api<K>, name: &str, uid: &str) -> Result<(), ExecuteError>
-where
-    K: Resource<DynamicType = ()> + Clone + std::fmt::Debug + serde::de::DeserializeOwned,
-{
-    let parameters = DeleteParams {
-        preconditions: Some(Preconditions {
-            uid: Some(uid.to_owned()),
-            resource_version: None,
-        }),
-        ..DeleteParams::background()
-    };
-    match api.delete(name, &parameters).await {
-        Err(error) if is_status(&error, 404) || is_status(&error, 409) => Ok(()),
-        other => other
-            .map(drop)
-            .map_err(failed_to(format!("delete {} {name}", K::kind(&())))),
-    }
-}
-
-/// Patches an object. Succeeds if the object no longer exists.
-async fn patch_if_exists<K>(
-    api: &Api<K>,
-    name: &str,
-    patch: &Value,
-    task: String,
-) -> Result<(), ExecuteError>
-where
-    K: Clone + std::fmt::Debug + serde::de::DeserializeOwned,
-{
-    let patched = api
-        .patch_metadata(name, &parameters(), &Patch::Merge(patch))
-        .await;
-    match patched {
-        Err(error) if is_status(&error, 404) => Ok(()),
-        other => other.map(drop).map_err(failed_to(task)),
-    }
-}
-
-fn parameters() -> PatchParams {
-    PatchParams::apply(labels::CLUSTER_CONTROLLER)
-}
-
-fn is_status(error: &kube::Error, code: u16) -> bool {
-    matches!(error, kube::Error::Api(status) if status.code == code)
 }

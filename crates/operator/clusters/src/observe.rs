@@ -6,6 +6,8 @@
 //! because a claim fails if the Machine has changed since it was read.
 
 mod access;
+mod clusters;
+mod configurations;
 mod machines;
 mod secrets;
 
@@ -13,16 +15,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::{Namespace, Secret};
-use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
+use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::Store;
-use kube::{Api, Client, CustomResourceExt, Resource, ResourceExt};
-use nico_api::names::MachineName;
+use kube::{Api, Client, Resource, ResourceExt};
 use nico_api::reason::ClusterReason;
-use nico_api::{KubernetesCluster, Machine, MachineOperation, NixosConfiguration, labels};
+use nico_api::{KubernetesCluster, Machine, MachineOperation};
 use nico_cluster_plan::secrets::Secrets;
 use nico_distribution::Distribution;
 use nico_runtime::category::{Categorized, Category};
@@ -30,17 +30,17 @@ use nico_runtime::category::{Categorized, Category};
 use crate::inspections::Inspections;
 use crate::kubeconfig::Hosts;
 use crate::naming;
-use crate::observed::{
-    KubeconfigState, Observed, OtherCluster, OwnedSecret, Problem, Source, Workload, claimant_uid,
-};
+use crate::observed::{KubeconfigState, Observed, Problem, Source, Workload, claimant_uid};
 use crate::ownership::{self, Ownership};
-use crate::plan::configuration::{BOOTSTRAP_TOKEN, JOIN_TOKEN, uses_bootstrap_token};
+use crate::plan::configuration::{BOOTSTRAP_TOKEN, uses_bootstrap_token};
 use crate::plan::queries;
 use crate::source::Sources;
 use crate::triggers::GuardedConfiguration;
 use crate::workload::{Detail, Query, Workloads};
 
 use access::kubeconfig_state;
+use configurations::readable;
+use secrets::{join_token_state, secret, text};
 
 /// Reads the current state of clusters.
 pub struct Observer {
@@ -210,121 +210,6 @@ impl Observer {
         Ok(Some(observed))
     }
 
-    /// Returns whether the namespace or the CRD of clusters is being deleted.
-    async fn is_deleted_indirectly(&self, namespace: &str) -> Result<bool, ObserveError> {
-        let namespaces: Api<Namespace> = Api::all(self.client.clone());
-        let definitions: Api<CustomResourceDefinition> = Api::all(self.client.clone());
-        match futures::try_join!(
-            namespaces.get_metadata(namespace),
-            definitions.get_metadata(KubernetesCluster::crd_name())
-        ) {
-            Ok((namespace, definition)) => Ok(namespace.metadata.deletion_timestamp.is_some()
-                || definition.metadata.deletion_timestamp.is_some()),
-            // `nico plan` changes nothing, and works without these permissions.
-            Err(_) if self.hosts.is_none() => Ok(false),
-            Err(error) => Err(reading("the cluster's namespace and CRD")(error)),
-        }
-    }
-
-    /// Returns the `uids` that do not belong to an existing cluster.
-    async fn deleted_clusters(
-        &self,
-        namespace: &str,
-        cluster: &KubernetesCluster,
-        uids: impl Iterator<Item = &str>,
-    ) -> Result<BTreeSet<String>, ObserveError> {
-        let known: BTreeSet<String> = self
-            .clusters
-            .state()
-            .iter()
-            .filter_map(|cluster| cluster.meta().uid.clone())
-            .chain(cluster.metadata.uid.clone())
-            .collect();
-        let mut unknown: BTreeSet<String> = uids
-            .filter(|uid| !known.contains(*uid))
-            .map(ToOwned::to_owned)
-            .collect();
-        if !unknown.is_empty() {
-            // The cache can be stale, so confirm with the API server before treating a claim as
-            // orphaned.
-            let clusters: Api<KubernetesCluster> = Api::namespaced(self.client.clone(), namespace);
-            let list = clusters
-                .list_metadata(&ListParams::default())
-                .await
-                .map_err(reading(format!(
-                    "the KubernetesClusters in namespace {namespace}"
-                )))?;
-            for uid in list
-                .items
-                .iter()
-                .filter_map(|item| item.metadata.uid.as_ref())
-            {
-                unknown.remove(uid);
-            }
-        }
-        Ok(unknown)
-    }
-
-    fn other_clusters(&self, namespace: &str, cluster: &KubernetesCluster) -> Vec<OtherCluster> {
-        self.clusters
-            .state()
-            .iter()
-            .filter_map(|guard| guard.0.as_ref().ok())
-            .filter(|other| other.metadata.namespace.as_deref() == Some(namespace))
-            .filter(|other| other.metadata.uid != cluster.metadata.uid)
-            .filter(|other| other.metadata.deletion_timestamp.is_none())
-            .filter_map(|other| {
-                Some(OtherCluster {
-                    name: other.name_any(),
-                    uid: other.metadata.uid.clone()?,
-                    created: other.metadata.creation_timestamp.as_ref()?.0,
-                    control_plane: other.spec.control_plane.clone(),
-                    data_plane: other.spec.data_plane(),
-                    started: other
-                        .status
-                        .as_ref()
-                        .is_some_and(|status| !status.applied_machines.is_empty()),
-                })
-            })
-            .collect()
-    }
-
-    fn configured_by_others(
-        &self,
-        namespace: &str,
-        ownership: &Ownership<'_>,
-    ) -> BTreeMap<MachineName, String> {
-        self.configurations
-            .state()
-            .iter()
-            .filter(|guard| guard.meta().namespace.as_deref() == Some(namespace))
-            .filter(|guard| !ownership.has_configuration(guard))
-            .filter_map(|guard| {
-                let configuration = guard.0.as_ref().ok()?;
-                let machine = configuration.spec.machine_ref.name.parse().ok()?;
-                Some((machine, configuration.name_any()))
-            })
-            .collect()
-    }
-
-    /// Lists the NixosConfigurations that have the cluster's label.
-    async fn configurations(
-        &self,
-        namespace: &str,
-        cluster: &KubernetesCluster,
-    ) -> Result<Vec<GuardedConfiguration>, ObserveError> {
-        let api: Api<DeserializeGuard<NixosConfiguration>> =
-            Api::namespaced(self.client.clone(), namespace);
-        let label = naming::label_value(&cluster.name_any());
-        let list = api
-            .list(&ListParams::default().labels(&format!("{}={label}", labels::CLUSTER)))
-            .await
-            .map_err(reading(format!(
-                "the NixosConfigurations of cluster {label}"
-            )))?;
-        Ok(list.items)
-    }
-
     /// Lists the MachineOperations of the namespace, oldest first. The list is empty if their CRD
     /// is not installed or not readable, as can happen right after NICO is upgraded.
     async fn operations(&self, namespace: &str) -> Result<Vec<MachineOperation>, ObserveError> {
@@ -371,58 +256,4 @@ impl Observer {
         };
         self.workloads.query(&query, now).await
     }
-}
-
-/// Returns the configurations by name. Fails if any cannot be deserialized, because no decision
-/// would then be safe.
-fn readable(
-    found: Vec<GuardedConfiguration>,
-) -> Result<BTreeMap<String, NixosConfiguration>, ObserveError> {
-    let read = |guard: GuardedConfiguration| {
-        let name = guard.name_any();
-        match guard.0 {
-            Ok(configuration) => Ok((name, configuration)),
-            Err(invalid) => Err(ObserveError::Configuration {
-                name,
-                problem: invalid.error,
-            }),
-        }
-    };
-    found.into_iter().map(read).collect()
-}
-
-/// Reads a Secret. Returns `None` if it does not exist.
-async fn secret(secrets: &Api<Secret>, name: &str) -> Result<Option<Secret>, ObserveError> {
-    secrets
-        .get_opt(name)
-        .await
-        .map_err(reading(format!("Secret {name}")))
-}
-
-fn join_token_state(ownership: &Ownership<'_>, secret: Option<&Secret>) -> OwnedSecret {
-    let Some(secret) = secret else {
-        return OwnedSecret::Missing;
-    };
-    if text(secret, JOIN_TOKEN).is_none_or(|token| token.trim().is_empty()) {
-        return OwnedSecret::Unusable(Problem {
-            reason: ClusterReason::SecretNotFound,
-            message: format!(
-                "Secret {} has no key \"token\"; add the join token to it, or delete it",
-                secret.name_any()
-            ),
-            needs_change: true,
-        });
-    }
-    if ownership.has_secret(&secret.metadata) {
-        OwnedSecret::Ours {
-            uid: secret.uid().unwrap_or_default(),
-        }
-    } else {
-        OwnedSecret::Foreign
-    }
-}
-
-fn text(secret: &Secret, key: &str) -> Option<String> {
-    let value = secret.data.as_ref()?.get(key)?;
-    String::from_utf8(value.0.clone()).ok()
 }

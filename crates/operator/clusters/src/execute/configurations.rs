@@ -10,7 +10,8 @@ use crate::observed::ObjectVersion;
 use crate::ownership::is_owned_by;
 use crate::plan::configuration::owner;
 
-use super::{ExecuteError, Executor, delete, failed_to, parameters, patch_if_exists};
+use super::requests::{delete, parameters, patch_if_exists};
+use super::{ExecuteError, Executor, failed_to};
 
 impl Executor<'_> {
     /// Replaces an orphan's stale owner reference with this cluster, before the garbage collector

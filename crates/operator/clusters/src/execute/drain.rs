@@ -6,7 +6,8 @@ use kube::Api;
 use nico_api::labels;
 use serde_json::{Value, json};
 
-use super::{ExecuteError, Executor, failed_to, patch_if_exists};
+use super::requests::patch_if_exists;
+use super::{ExecuteError, Executor, failed_to};
 
 impl Executor<'_> {
     pub(super) async fn drain(

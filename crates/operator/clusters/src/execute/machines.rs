@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 use crate::naming;
 use crate::role::Role;
 
-use super::{ExecuteError, Executor, failed_to, is_status, parameters};
+use super::requests::{is_status, parameters};
+use super::{ExecuteError, Executor, failed_to};
 
 impl Executor<'_> {
     pub(super) async fn claim(

@@ -16,7 +16,8 @@ use crate::observed::ObjectVersion;
 use crate::plan::configuration::{BOOTSTRAP_TOKEN, JOIN_TOKEN, owner};
 use crate::secrets::{copy_of, for_machines};
 
-use super::{ExecuteError, Executor, failed_to, patch_if_exists};
+use super::requests::patch_if_exists;
+use super::{ExecuteError, Executor, failed_to};
 
 impl Executor<'_> {
     pub(super) async fn set_secret_owner(

@@ -14,7 +14,8 @@ use crate::ownership::Ownership;
 use crate::plan::queries;
 use crate::workload::KubeconfigCheck;
 
-use super::{Observer, text};
+use super::Observer;
+use super::secrets::text;
 
 impl Observer {
     /// Checks whether the machines have a different kubeconfig from the published one. A working

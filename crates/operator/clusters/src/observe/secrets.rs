@@ -7,15 +7,17 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::api::ListParams;
 use kube::core::PartialObjectMeta;
 use kube::{Api, ResourceExt};
+use nico_api::reason::ClusterReason;
 use nico_api::{KubernetesCluster, Machine, labels};
 use nico_cluster_plan::secrets::{SecretCopy, key_of};
 
 use crate::naming;
-use crate::observed::claimant_uid;
+use crate::observed::{OwnedSecret, Problem, claimant_uid};
 use crate::ownership::Ownership;
+use crate::plan::configuration::JOIN_TOKEN;
 use crate::secrets::copy_of;
 
-use super::{ObserveError, reading, secret};
+use super::{ObserveError, reading};
 
 /// Number of Secrets that are read concurrently.
 const CONCURRENT_READS: usize = 8;
@@ -76,4 +78,43 @@ pub(super) async fn current<'a>(
     let sources = found.iter().flatten().chain(join_token);
     let current = sources.filter_map(|it| Some((it.name_any(), copy_of(&name, it)?)));
     Ok(current.collect())
+}
+
+/// Reads a Secret. Returns `None` if it does not exist.
+pub(super) async fn secret(
+    secrets: &Api<Secret>,
+    name: &str,
+) -> Result<Option<Secret>, ObserveError> {
+    secrets
+        .get_opt(name)
+        .await
+        .map_err(reading(format!("Secret {name}")))
+}
+
+pub(super) fn join_token_state(ownership: &Ownership<'_>, secret: Option<&Secret>) -> OwnedSecret {
+    let Some(secret) = secret else {
+        return OwnedSecret::Missing;
+    };
+    if text(secret, JOIN_TOKEN).is_none_or(|token| token.trim().is_empty()) {
+        return OwnedSecret::Unusable(Problem {
+            reason: ClusterReason::SecretNotFound,
+            message: format!(
+                "Secret {} has no key \"token\"; add the join token to it, or delete it",
+                secret.name_any()
+            ),
+            needs_change: true,
+        });
+    }
+    if ownership.has_secret(&secret.metadata) {
+        OwnedSecret::Ours {
+            uid: secret.uid().unwrap_or_default(),
+        }
+    } else {
+        OwnedSecret::Foreign
+    }
+}
+
+pub(super) fn text(secret: &Secret, key: &str) -> Option<String> {
+    let value = secret.data.as_ref()?.get(key)?;
+    String::from_utf8(value.0.clone()).ok()
 }

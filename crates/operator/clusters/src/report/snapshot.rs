@@ -3,9 +3,9 @@
 //! A missing permission is not an error: the report lists what could not be read, and shows the
 //! rest.
 
-use std::collections::BTreeMap;
+mod known;
+
 use std::fmt::Debug;
-use std::sync::Arc;
 
 use futures::stream::{self, Stream, StreamExt};
 use k8s_openapi::api::coordination::v1::Lease;
@@ -13,17 +13,15 @@ use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
 use kube::core::{DeserializeGuard, NamespaceResourceScope};
 use kube::runtime::{WatchStreamExt, watcher};
-use kube::{Api, Client, Resource, ResourceExt};
+use kube::{Api, Client, Resource};
 use nico_api::{GitSync, KubernetesCluster, Machine, NixosConfiguration, operator};
-use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use nico_runtime::causes::chain;
 use nico_runtime::paging::small_pages;
 use nico_runtime::server_status::ServerStatus;
 
-/// The message for a kind whose CRD is not installed.
-const NOT_INSTALLED: &str = "the CRD is not installed; run: nico crds | kubectl apply -f -";
+pub use known::Known;
+use known::WatchItem;
 
 /// The clusters to report on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -52,23 +50,6 @@ pub struct Snapshot {
     pub server: ServerStatus,
 }
 
-/// The objects of one kind, or the error from listing them.
-#[derive(Clone, Debug)]
-pub struct Known<K> {
-    objects: Option<Objects<K>>,
-    incoming: Objects<K>,
-    problem: Option<String>,
-}
-
-/// Namespace and name. Reference-counted, because a snapshot is cloned on every change.
-type Key = Arc<(String, String)>;
-
-/// Each object, or the error from deserializing it.
-type Objects<K> = BTreeMap<Key, Result<Arc<K>, String>>;
-
-/// One item of a watch stream.
-type WatchItem<K> = Result<watcher::Event<DeserializeGuard<K>>, watcher::Error>;
-
 /// A watch item for one of the kinds in a snapshot.
 enum Update {
     Cluster(Box<WatchItem<KubernetesCluster>>),
@@ -76,16 +57,6 @@ enum Update {
     Configuration(Box<WatchItem<NixosConfiguration>>),
     Lease(Box<WatchItem<Lease>>),
     Sync(Box<WatchItem<GitSync>>),
-}
-
-impl<K> Default for Known<K> {
-    fn default() -> Self {
-        Self {
-            objects: None,
-            incoming: Objects::new(),
-            problem: None,
-        }
-    }
 }
 
 impl Snapshot {
@@ -175,7 +146,7 @@ impl Snapshot {
         if self.server.failure.is_some() {
             return None;
         }
-        let is_known = self.leases.is_read() && self.leases.problem.is_none();
+        let is_known = self.leases.is_read() && self.leases.problem().is_none();
         let absence = operator::absence(self.leases.iter(), now).filter(|_| is_known)?;
         Some(format!("{absence}: {}", absence.remedy()))
     }
@@ -186,122 +157,6 @@ impl Snapshot {
         unread.extend(self.machines.unread("Machine"));
         unread.extend(self.configurations.unread("NixosConfiguration"));
         unread
-    }
-}
-
-impl<K> Known<K> {
-    /// Whether the objects have been listed.
-    pub fn is_read(&self) -> bool {
-        self.objects.is_some()
-    }
-
-    /// Returns the error from listing or watching the kind.
-    pub fn problem(&self) -> Option<&str> {
-        self.problem.as_deref()
-    }
-
-    /// Returns the valid objects, ordered by namespace and name.
-    pub fn iter(&self) -> impl Iterator<Item = &K> {
-        let objects = self.objects.iter().flat_map(BTreeMap::values);
-        objects.filter_map(|object| object.as_deref().ok())
-    }
-
-    /// Returns an object if it exists and is valid.
-    pub fn get(&self, namespace: &str, name: &str) -> Option<&K> {
-        let key = (namespace.to_owned(), name.to_owned());
-        self.objects.as_ref()?.get(&key)?.as_deref().ok()
-    }
-
-    /// Whether an object exists, valid or not. Returns `None` if the kind has not been listed.
-    pub fn exists(&self, namespace: &str, name: &str) -> Option<bool> {
-        let key = (namespace.to_owned(), name.to_owned());
-        Some(self.objects.as_ref()?.contains_key(&key))
-    }
-
-    fn is_loaded(&self) -> bool {
-        self.is_read() || self.problem.is_some()
-    }
-
-    fn unread(&self, kind: &str) -> Vec<String> {
-        let problem = self.problem.iter().map(|why| format!("{kind}s: {why}"));
-        let objects = self.objects.iter().flatten();
-        let invalid = objects.filter_map(|(key, object)| {
-            let (namespace, name) = &**key;
-            let why = object.as_ref().err()?;
-            Some(format!("cannot parse {kind} {namespace}/{name}: {why}"))
-        });
-        problem.chain(invalid).collect()
-    }
-}
-
-impl<K> Known<K>
-where
-    K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + 'static,
-{
-    /// Creates a collection with exactly these objects.
-    pub fn of(objects: impl IntoIterator<Item = K>) -> Self {
-        let guards = objects
-            .into_iter()
-            .map(|object| DeserializeGuard(Ok(object)));
-        Self {
-            objects: Some(guards.map(keyed).collect()),
-            ..Self::default()
-        }
-    }
-
-    /// Creates a collection for a kind that could not be listed.
-    pub fn unreadable(why: impl Into<String>) -> Self {
-        Self {
-            problem: Some(why.into()),
-            ..Self::default()
-        }
-    }
-
-    async fn read_all(api: Api<DeserializeGuard<K>>) -> Self {
-        Self::list_matching(api, ListParams::default()).await
-    }
-
-    async fn list_matching(api: Api<DeserializeGuard<K>>, parameters: ListParams) -> Self {
-        match api.list(&parameters).await {
-            Ok(list) => Self {
-                objects: Some(list.items.into_iter().map(keyed).collect()),
-                ..Self::default()
-            },
-            Err(error) => Self::unreadable(list_error(&error)),
-        }
-    }
-
-    fn apply(&mut self, item: WatchItem<K>) {
-        let event = match item {
-            Ok(event) => event,
-            Err(watcher::Error::InitialListFailed(error)) => {
-                self.problem = Some(list_error(&error));
-                return;
-            }
-            Err(error) => {
-                self.problem = Some(chain(&error));
-                return;
-            }
-        };
-        match event {
-            watcher::Event::Init => {
-                self.incoming.clear();
-                return;
-            }
-            watcher::Event::InitApply(object) => {
-                self.incoming.extend([keyed(object)]);
-                return;
-            }
-            watcher::Event::InitDone => self.objects = Some(std::mem::take(&mut self.incoming)),
-            watcher::Event::Apply(object) => {
-                self.objects.get_or_insert_default().extend([keyed(object)]);
-            }
-            watcher::Event::Delete(object) => {
-                let (key, _) = keyed(object);
-                self.objects.get_or_insert_default().remove(&key);
-            }
-        }
-        self.problem = None;
     }
 }
 
@@ -338,13 +193,7 @@ async fn read_clusters(client: &Client, scope: &Scope) -> Known<KubernetesCluste
         return Known::read_all(clusters).await;
     };
     // Use `get`, because many users can read one cluster but not list all of them.
-    match clusters.get_opt(name).await {
-        Ok(found) => Known {
-            objects: Some(found.into_iter().map(keyed).collect()),
-            ..Known::default()
-        },
-        Err(error) => Known::unreadable(chain(&error)),
-    }
+    Known::read_one(clusters, name).await
 }
 
 fn api<K>(client: &Client, scope: &Scope) -> Api<DeserializeGuard<K>>
@@ -354,22 +203,5 @@ where
     match &scope.namespace {
         Some(namespace) => Api::namespaced(client.clone(), namespace),
         None => Api::all(client.clone()),
-    }
-}
-
-fn keyed<K>(mut guard: DeserializeGuard<K>) -> (Key, Result<Arc<K>, String>)
-where
-    K: Resource<DynamicType = ()>,
-{
-    guard.meta_mut().managed_fields = None;
-    let key = Arc::new((guard.namespace().unwrap_or_default(), guard.name_any()));
-    (key, guard.0.map(Arc::new).map_err(|invalid| invalid.error))
-}
-
-/// Describes an error from listing a kind.
-fn list_error(error: &kube::Error) -> String {
-    match error {
-        kube::Error::Api(status) if status.code == 404 => NOT_INSTALLED.to_owned(),
-        other => chain(other),
     }
 }

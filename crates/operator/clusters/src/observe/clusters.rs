@@ -1,0 +1,101 @@
+//! Reads the other clusters of a namespace, and whether the namespace is being deleted.
+
+use std::collections::BTreeSet;
+
+use k8s_openapi::api::core::v1::Namespace;
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
+use kube::api::ListParams;
+use kube::{Api, CustomResourceExt, Resource, ResourceExt};
+use nico_api::KubernetesCluster;
+
+use crate::observed::OtherCluster;
+
+use super::{ObserveError, Observer, reading};
+
+impl Observer {
+    /// Returns whether the namespace or the CRD of clusters is being deleted.
+    pub(super) async fn is_deleted_indirectly(
+        &self,
+        namespace: &str,
+    ) -> Result<bool, ObserveError> {
+        let namespaces: Api<Namespace> = Api::all(self.client.clone());
+        let definitions: Api<CustomResourceDefinition> = Api::all(self.client.clone());
+        match futures::try_join!(
+            namespaces.get_metadata(namespace),
+            definitions.get_metadata(KubernetesCluster::crd_name())
+        ) {
+            Ok((namespace, definition)) => Ok(namespace.metadata.deletion_timestamp.is_some()
+                || definition.metadata.deletion_timestamp.is_some()),
+            // `nico plan` changes nothing, and works without these permissions.
+            Err(_) if self.hosts.is_none() => Ok(false),
+            Err(error) => Err(reading("the cluster's namespace and CRD")(error)),
+        }
+    }
+
+    /// Returns the `uids` that do not belong to an existing cluster.
+    pub(super) async fn deleted_clusters(
+        &self,
+        namespace: &str,
+        cluster: &KubernetesCluster,
+        uids: impl Iterator<Item = &str>,
+    ) -> Result<BTreeSet<String>, ObserveError> {
+        let known: BTreeSet<String> = self
+            .clusters
+            .state()
+            .iter()
+            .filter_map(|cluster| cluster.meta().uid.clone())
+            .chain(cluster.metadata.uid.clone())
+            .collect();
+        let mut unknown: BTreeSet<String> = uids
+            .filter(|uid| !known.contains(*uid))
+            .map(ToOwned::to_owned)
+            .collect();
+        if !unknown.is_empty() {
+            // The cache can be stale, so confirm with the API server before treating a claim as
+            // orphaned.
+            let clusters: Api<KubernetesCluster> = Api::namespaced(self.client.clone(), namespace);
+            let list = clusters
+                .list_metadata(&ListParams::default())
+                .await
+                .map_err(reading(format!(
+                    "the KubernetesClusters in namespace {namespace}"
+                )))?;
+            for uid in list
+                .items
+                .iter()
+                .filter_map(|item| item.metadata.uid.as_ref())
+            {
+                unknown.remove(uid);
+            }
+        }
+        Ok(unknown)
+    }
+
+    pub(super) fn other_clusters(
+        &self,
+        namespace: &str,
+        cluster: &KubernetesCluster,
+    ) -> Vec<OtherCluster> {
+        self.clusters
+            .state()
+            .iter()
+            .filter_map(|guard| guard.0.as_ref().ok())
+            .filter(|other| other.metadata.namespace.as_deref() == Some(namespace))
+            .filter(|other| other.metadata.uid != cluster.metadata.uid)
+            .filter(|other| other.metadata.deletion_timestamp.is_none())
+            .filter_map(|other| {
+                Some(OtherCluster {
+                    name: other.name_any(),
+                    uid: other.metadata.uid.clone()?,
+                    created: other.metadata.creation_timestamp.as_ref()?.0,
+                    control_plane: other.spec.control_plane.clone(),
+                    data_plane: other.spec.data_plane(),
+                    started: other
+                        .status
+                        .as_ref()
+                        .is_some_and(|status| !status.applied_machines.is_empty()),
+                })
+            })
+            .collect()
+    }
+}
