@@ -7,7 +7,7 @@ use nico_api::names::MachineName;
 use nico_distribution::{ApiServer, LocalEtcd};
 use nico_etcd::{EtcdStatus, Health, Member, MemberId, Report};
 
-use crate::observed::Node;
+use crate::observed::{Node, Workload};
 
 use crate::plan::inventory::{Inventory, MachineView};
 use crate::plan::readiness::has_run;
@@ -59,10 +59,12 @@ pub(super) fn own_reports<'a>(inventory: &Inventory<'a>) -> Vec<&'a Report> {
     let is_known = |report: &&Report| {
         report.members.is_empty() || report.members.iter().any(|it| known.contains(&it.id))
     };
-    if reports
+    // Only a cluster that responds can show that its etcd has been replaced.
+    let is_outage = matches!(inventory.observed.workload, Workload::Unreachable { .. });
+    let has_known = reports
         .iter()
-        .any(|it| !it.members.is_empty() && is_known(it))
-    {
+        .any(|it| !it.members.is_empty() && is_known(it));
+    if has_known || is_outage && !known.is_empty() {
         reports.retain(is_known);
     }
     // A report from any other host counts if its member is listed in an accepted report or in the last status.

@@ -144,3 +144,23 @@ fn a_running_control_plane_node_is_inspected_even_after_losing_its_claim() {
     let hosts = crate::plan::queries::hosts_to_inspect(&world.observed);
     assert_eq!(hosts, THREE.map(name));
 }
+
+#[test]
+fn another_cluster_on_one_host_is_not_mistaken_for_this_one_during_an_outage() {
+    let mut world = healthy(&[1, 2]);
+    world.observed.workload = Workload::Unreachable {
+        is_rejected: false,
+        since: at(900),
+        last_nodes: None,
+        message: "refused".to_owned(),
+    };
+    for machine in THREE {
+        let error = Err("no route to host".to_owned());
+        world.observed.inspections.insert(name(machine), error);
+    }
+    inspect(&mut world, "cp-03", running(7, Some(7), &[7]));
+    let status = world.plan().status;
+    assert_eq!(status.control_plane.unwrap().ready_machines, [""; 0]);
+    let members = status.etcd.unwrap().members;
+    assert_eq!(Vec::from_iter(members.iter().map(|it| &it.id)), ["1", "2"]);
+}

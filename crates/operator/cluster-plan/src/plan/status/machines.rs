@@ -18,8 +18,10 @@ impl Report<'_> {
     /// Whether a machine is known to be ready. In a long outage, the only current evidence is the API
     /// server of a control plane node, which is checked on its host.
     fn counts_as_ready(&self, member: &MachineState) -> bool {
-        member.is_ready()
-            && (!self.observed.has_stale_nodes(self.now) || member.facts.serves_api == Truth::Yes)
+        // A host that etcd does not list may run the API server of another cluster.
+        let is_member = self.inventory.etcd.is_none() || member.facts.is_member == Truth::Yes;
+        let serves_api = member.facts.serves_api == Truth::Yes && is_member;
+        member.is_ready() && (!self.observed.has_stale_nodes(self.now) || serves_api)
     }
 
     /// The machine's name and the reason why it is not ready; `None` if it is ready.
