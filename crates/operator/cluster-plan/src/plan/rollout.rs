@@ -157,6 +157,10 @@ struct Planner<'a> {
 
 impl Planner<'_> {
     fn push(&mut self, machine: &MachineState, step: Move) {
+        if let Move::Activate(..) | Move::RollBack(_, Some(_)) | Move::Renew(_) = step {
+            let own = self.cluster.nodes.iter_mut().filter(|it| it.is(machine));
+            own.for_each(|it| it.is_activating = true);
+        }
         self.moves.push((machine.machine.clone(), step));
     }
 

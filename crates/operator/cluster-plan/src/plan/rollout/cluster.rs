@@ -20,6 +20,8 @@ pub(super) struct RolloutNode<'a> {
     pub(super) stage: Stage,
     /// The disruption that is in progress on the node, or that this plan starts.
     pub(super) active: Option<Change>,
+    /// Whether an activation is running or permitted, so that the node may go down at any moment.
+    pub(super) is_activating: bool,
 }
 
 impl RolloutNode<'_> {
@@ -121,6 +123,7 @@ impl<'a> ClusterState<'a> {
             RolloutNode {
                 machine,
                 stage,
+                is_activating: matches!(&machine.configuration, ConfigurationState::Behind(it) if it.error == ApplyError::None),
                 active: join.or(operation.map(Operation::change)).or(update),
             }
         };

@@ -144,5 +144,13 @@ fn quorum_without(cluster: &ClusterState<'_>, peer: &Peer) -> Option<Blocker> {
         true => quorum.holds(),
         false => quorum.removing(peer.is_up) == Effect::Kept,
     };
-    (!is_kept).then_some(Blocker::EtcdQuorumAtRisk(quorum))
+    // An inferred member counts as up while its Node is Ready, which outlasts its host.
+    let is_counted = |it: &MachineState| cluster.input.peer_of(it).is_some_and(|it| it.is_up);
+    let unseen = cluster.that(|it| it.machine.facts.responds == No && is_counted(it.machine));
+    let cause = unseen
+        .first()
+        .map(|it| format!("{} is unreachable over SSH", it.machine));
+    (!is_kept)
+        .then_some(Blocker::EtcdQuorumAtRisk(quorum))
+        .or(cause.map(Blocker::StateUnknown))
 }

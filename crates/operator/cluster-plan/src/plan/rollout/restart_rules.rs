@@ -140,8 +140,8 @@ fn serving_control_plane(
     blockers
 }
 
-/// Blocks the restart of a control plane node if etcd would lose its quorum. If the member list is
-/// unknown, each control plane Node counts as one member, and a Ready Node counts as a healthy one.
+/// Blocks the restart of a control plane node if etcd would lose its quorum, together with the other restarts. If
+/// the member list is unknown, each control plane Node counts as one member, and a Ready Node as a healthy one.
 pub(super) fn quorum_at_risk(
     cluster: &ClusterState<'_>,
     machine: &MachineState,
@@ -169,6 +169,14 @@ pub(super) fn quorum_at_risk(
         }
     };
     let holds = quorum.holds() || input.etcd.is_some_and(Membership::has_leader);
+    let is_up = |it: &MachineState| match input.etcd {
+        Some(_) => input
+            .peer_of(it)
+            .is_some_and(|it| it.is_up && !it.is_learner),
+        None => it.is_registered() && !it.facts.is_down(),
+    };
+    let restarting =
+        cluster.that(|it| it.is_beside(machine) && it.is_activating && is_up(it.machine));
     // Around an outage, a Ready Node does not show that its member works.
     if input.uncertainty().is_some() {
         let is_presumed = |it: &&Peer| it.is_presumed && it.is_up && !it.is_learner;
@@ -178,6 +186,7 @@ pub(super) fn quorum_at_risk(
             return input.uncertainty();
         }
     }
+    quorum.healthy = quorum.healthy.saturating_sub(restarting.len());
     (counts && holds && quorum.stopping(true) == Effect::Lost)
         .then_some(Blocker::EtcdQuorumAtRisk(quorum))
 }

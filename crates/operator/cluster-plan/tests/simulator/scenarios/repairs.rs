@@ -128,3 +128,41 @@ fn an_emptied_voter_is_no_reason_to_try_a_commit_on_a_second_node() {
     ];
     converges(&Setup::one_cluster(Kubeadm, 4, 0), &events);
 }
+
+#[test]
+fn two_rollbacks_do_not_take_down_a_quorum_that_each_would_keep() {
+    let mut setup = Setup::one_cluster(K3s, 5, 1);
+    (setup.spare, setup.clusters[0].drains) = (2, false);
+    let events = [
+        Event::Strand(0),
+        Event::Pass(282),
+        Event::Reinstall(1),
+        Event::ToggleSsh(0),
+        Event::Push(0, Quality::Good),
+        run(3, 19),
+        Event::PowerOff(3),
+        Event::OperateAll,
+        Event::Pass(143),
+        Event::Recover,
+        run(6, 4),
+        Event::Pass(691),
+        Event::TogglePartition(0),
+        run(7, 17),
+    ];
+    converges(&setup, &events);
+}
+
+#[test]
+fn a_voter_does_not_leave_while_only_nodes_show_that_the_others_work() {
+    let events = [
+        Event::ShutDownForMaintenance(1),
+        Event::ToggleMachine(2),
+        Event::ToggleSsh(0),
+        Event::Restore { with_owners: false },
+    ];
+    let mut setup = Setup::one_cluster(K3s, 3, 0);
+    setup.clusters[0].taints_control_planes = true;
+    for last in [Event::OperateAll, Event::FlipNodeReady(2)] {
+        converges(&setup, &[&events[..], &[last, Event::OperateAll]].concat());
+    }
+}
