@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use nico_api::NixosConfiguration;
 use nico_api::names::MachineName;
 use nico_distribution::{ApiServer, LocalEtcd};
 use nico_etcd::{EtcdStatus, Health, Member, MemberId, Report};
@@ -30,13 +29,13 @@ pub(super) fn report_of<'a>(view: &MachineView<'a>) -> Option<&'a Report> {
 /// a machine may run a different etcd cluster: before it has joined, or after it was reinstalled and
 /// initialized a cluster of its own.
 pub(super) fn own_reports<'a>(inventory: &Inventory<'a>) -> Vec<&'a Report> {
-    let has_activated =
-        |configuration: &NixosConfiguration| has_run(configuration) || !configuration.spec.hold;
     let all = inventory
         .iter()
         .filter_map(|(_, view)| Some((view, report_of(view)?)));
     let (ours, others): (Vec<_>, Vec<_>) = all.partition(|(view, _)| match view.configuration {
-        Some(configuration) => has_activated(configuration),
+        Some(it) if has_run(it) => true,
+        // Until its first activation has ended, the host may still run an earlier cluster.
+        Some(it) => !it.spec.hold && (view.node.is_some() || !inventory.has_control_plane_nodes()),
         // A restore of the management cluster may lose the configuration of a working machine.
         None => view.node.is_some_and(|node| node.ready),
     });

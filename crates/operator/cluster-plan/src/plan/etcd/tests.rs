@@ -164,3 +164,24 @@ fn another_cluster_on_one_host_is_not_mistaken_for_this_one_during_an_outage() {
     let members = status.etcd.unwrap().members;
     assert_eq!(Vec::from_iter(members.iter().map(|it| &it.id)), ["1", "2"]);
 }
+
+#[test]
+fn a_machine_that_has_yet_to_join_does_not_supply_the_member_list() {
+    let mut world = healthy(&[1, 2, 3]);
+    world.observed.cluster.status = None;
+    for machine in THREE {
+        inspect(&mut world, machine, LocalEtcd::Unknown);
+    }
+    inspect(&mut world, "cp-03", running(7, Some(7), &[7]));
+    let mut configurations = world.observed.configurations.values_mut();
+    configurations.next_back().unwrap().status = None;
+    assert!(
+        world.plan().status.etcd.is_some(),
+        "its Node vouches for it"
+    );
+    let Workload::Reachable(view) = &mut world.observed.workload else {
+        unreachable!()
+    };
+    view.nodes.pop();
+    assert_eq!(world.plan().status.etcd, None);
+}

@@ -4,7 +4,7 @@
 
 use nico_api::kubernetes_cluster::Change;
 
-use crate::plan::facts::Truth::{Unknown, Yes};
+use crate::plan::facts::Truth::Unknown;
 use crate::plan::health_check::HealthCheck;
 use crate::plan::readiness::{ConfigurationState, MachineState};
 use crate::role::Role;
@@ -12,7 +12,7 @@ use crate::role::Role;
 use super::cluster::RolloutNode;
 use super::disruption::Disruption;
 use super::input::RolloutInput;
-use super::{Move, Planner, Stage, join_operations, leftovers, skew};
+use super::{Move, Planner, Stage, join_operations, leftovers, outage, skew};
 
 /// Plans first configurations and the cleanup after earlier installations.
 pub(super) fn plan(planner: &mut Planner<'_>) {
@@ -81,7 +81,7 @@ fn advance(planner: &mut Planner<'_>, machine: &MachineState) {
 /// The repair rule for a machine that may or may not have joined: in a long outage, a stopped control plane node
 /// that may have data is readopted, because the cluster may need it to recover.
 fn may_end_outage(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
-    let is_stopped = machine.role == Role::ControlPlane && machine.facts.serves_api != Yes;
+    let is_stopped = machine.role == Role::ControlPlane && outage::is_down(input);
     is_stopped
         && machine.facts.may_restore_member()
         && input.workload.is_long_unreachable(input.now)

@@ -166,3 +166,27 @@ fn a_voter_does_not_leave_while_only_nodes_show_that_the_others_work() {
         converges(&setup, &[&events[..], &[last, Event::OperateAll]].concat());
     }
 }
+
+#[test]
+fn a_machine_of_a_forgotten_cluster_is_not_readopted_during_a_partition() {
+    let mut setup = Setup::one_cluster(K0s, 2, 1);
+    setup
+        .clusters
+        .extend(Setup::one_cluster(Unknown, 3, 2).clusters);
+    setup.spare = 2;
+    let events = [
+        Event::TogglePartition(0),
+        Event::Restore { with_owners: true },
+        Event::ToggleGit,
+        Event::DeleteCluster(1),
+        run(10, 3),
+        Event::TogglePartition(0),
+        Event::ToggleMachine(1),
+        run(10, 13),
+        Event::Push(0, Quality::Upgrade),
+        Event::Recover,
+        Event::TogglePartition(0),
+        run(6, 15),
+    ];
+    converges(&setup, &events);
+}
