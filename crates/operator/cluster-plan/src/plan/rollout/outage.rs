@@ -10,6 +10,7 @@ use nico_etcd::Quorum;
 
 use crate::observed::Workload;
 use crate::plan::etcd::Membership;
+use crate::plan::facts::Facts;
 use crate::plan::facts::Truth::{No, Unknown, Yes};
 use crate::plan::readiness::{ConfigurationState, MachineState};
 use crate::role::Role;
@@ -44,13 +45,10 @@ pub(super) fn nothing_to_join(input: &RolloutInput<'_>, machine: &MachineState) 
     (has_to_join && is_down(input)).then_some(Blocker::NothingToJoin)
 }
 
-/// Whether the voters that NICO can update and that may have their data, together with the others that still
+/// Whether the voters that NICO can update and for which `counts` holds, together with the others that still
 /// run, make a quorum.
-fn can_regain_quorum(input: &RolloutInput<'_>, etcd: &Membership) -> bool {
-    let repairable = input
-        .machines
-        .iter()
-        .filter(|it| it.facts.may_restore_member());
+fn make_quorum(input: &RolloutInput<'_>, etcd: &Membership, counts: fn(Facts) -> bool) -> bool {
+    let repairable = input.machines.iter().filter(|it| counts(it.facts));
     let others = input.leavers().chain(input.excluded);
     let running = others.filter(|it| it.facts.runs_etcd == Yes);
     let votes = |it: &&MachineState| input.peer_of(it).is_some_and(|it| !it.is_learner);
@@ -62,15 +60,18 @@ fn can_regain_quorum(input: &RolloutInput<'_>, etcd: &Membership) -> bool {
 }
 
 /// Blocks the update of a member that only lacks a quorum, while the commit may have caused the outage: another
-/// control plane node runs it unverified, and has lost its etcd or cannot regain a quorum.
+/// control plane node runs it unverified, and has lost its etcd, or too few members run for a restart to help.
 pub(super) fn unverified_commit(
     input: &RolloutInput<'_>,
     machine: &MachineState,
 ) -> Option<Blocker> {
     let etcd = input.etcd.filter(|it| it.is_leaderless && is_down(input))?;
     let runs_etcd = |it: &MachineState| it.facts.runs_etcd == Yes;
+    let enough_run = make_quorum(input, etcd, |it| {
+        it.may_restore_member() && it.runs_etcd != No
+    });
     let other = input.machines.iter().find(|it| {
-        let may_recover = runs_etcd(it) && can_regain_quorum(input, etcd);
+        let may_recover = runs_etcd(it) && enough_run;
         it.role == Role::ControlPlane && it.runs_commit && it.awaits_health_check() && !may_recover
     });
     after(Change::Update, other).filter(|_| runs_etcd(machine) && !machine.runs_commit)
@@ -93,7 +94,7 @@ pub(super) fn needs_other_control_planes(
     }
     match (node.machine.facts.runs_etcd, input.etcd) {
         (Yes, Some(etcd)) => {
-            can_regain_quorum(input, etcd)
+            make_quorum(input, etcd, Facts::may_restore_member)
                 && etcd.is_leaderless
                 && input.workload.is_long_unreachable(input.now)
         }

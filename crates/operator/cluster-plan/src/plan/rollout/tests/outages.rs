@@ -200,3 +200,30 @@ fn a_second_node_gets_an_unverified_commit_only_if_the_quorum_may_need_it() {
         assert_eq!(case.moves(), expected, "{third}");
     }
 }
+
+#[test]
+fn an_unverified_commit_reaches_another_running_member_only_if_enough_members_run() {
+    let running = || LocalEtcd::Running(nico_etcd::Report::default());
+    let stopped = LocalEtcd::Down(String::new());
+    for (third, expected) in [(running(), &["activate cp-02"][..]), (stopped, &[])] {
+        let lines = [
+            "cp-01 activated ready",
+            "cp-02 staged ready",
+            "cp-03 current ready",
+        ];
+        let members = ["cp-01", "cp-02", "cp-03", "cp-04"].map(|it| (it, Unhealthy));
+        let mut case = Case::of(&lines)
+            .observed(Distribution::K3s, &members)
+            .unreachable();
+        if let Workload::Unreachable { since, .. } = &mut case.workload {
+            *since = at(NOW - 60);
+        }
+        case.peers()[0].is_leader = false;
+        case.etcd.as_mut().unwrap().is_leaderless = true;
+        for (name, etcd) in [("cp-01", running()), ("cp-02", running()), ("cp-03", third)] {
+            case.host(name).api_server = ApiServer::NotReady("etcd failed".to_owned());
+            case.host(name).etcd = etcd;
+        }
+        assert_eq!(case.moves(), expected);
+    }
+}
