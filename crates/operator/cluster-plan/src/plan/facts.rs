@@ -235,10 +235,8 @@ fn has_joined(machine: &MachineState, host: &Evidence, facts: Facts) -> Truth {
                 Unknown => was_updated,
                 No => false,
             };
-            match (
-                exists && machine.role == Role::ControlPlane && is_in_etcd,
-                machine.is_on_hold,
-            ) {
+            let may_vote = machine.role == Role::ControlPlane || facts.is_member == Yes;
+            match (exists && may_vote && is_in_etcd, machine.is_on_hold) {
                 (true, _) => Yes,
                 (false, true) => No,
                 (false, false) => Unknown,

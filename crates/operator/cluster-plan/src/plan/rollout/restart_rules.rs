@@ -35,6 +35,8 @@ pub(super) fn blockers(
     }
     if machine.role == Role::Worker {
         blockers.extend(worker_budget(cluster, machine, change));
+        // A former control plane node may still vote.
+        blockers.extend(quorum_at_risk(cluster, machine));
         return blockers;
     }
     let is_draining = cluster

@@ -126,6 +126,7 @@ fn leader_is_last(
         let name = machine_of(other);
         let object = &world.machines[&name];
         name != *machine
+            && role_of(other) == Role::ControlPlane
             && etcd.is_voter(&name)
             && has_joined(world, number, other)
             && has_reason(other, ConfigurationReason::Staged)

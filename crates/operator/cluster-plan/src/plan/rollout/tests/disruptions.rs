@@ -212,3 +212,17 @@ fn a_reinstalled_control_plane_node_does_not_rejoin_while_another_one_joins() {
         assert_eq!(case.moves(), expected, "{third}");
     }
 }
+
+#[test]
+fn a_worker_that_is_still_an_etcd_voter_restarts_only_if_the_quorum_holds() {
+    for (second, expected) in [(Healthy, &["activate w-01"][..]), (Unhealthy, &[])] {
+        let lines = [
+            "cp-01 current ready",
+            "cp-02 current ready",
+            "w-01 staged ready",
+        ];
+        let members = [("cp-01", Healthy), ("cp-02", second), ("w-01", Healthy)];
+        let case = Case::of(&lines).observed(Distribution::K3s, &members);
+        assert_eq!(case.moves(), expected, "{second:?}");
+    }
+}
