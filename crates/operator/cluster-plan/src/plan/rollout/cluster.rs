@@ -202,9 +202,12 @@ impl<'a> ClusterState<'a> {
     }
 
     /// Whether the removal of `leaving` is in progress, and so blocks `waiter`. A drain alone does not block a
-    /// machine that is down, because the removal may be waiting for that machine's repair.
+    /// machine that is down, because the removal may be waiting for that machine's repair, or one that is
+    /// drained too.
     pub(super) fn is_departing(&self, leaving: &Leaving, waiter: &MachineState) -> bool {
-        let is_drained = leaving.machine.drain().is_some() && !waiter.facts.is_down();
+        let is_drained = leaving.machine.drain().is_some()
+            && !waiter.facts.is_down()
+            && waiter.drain().is_none();
         (leaving.is_being_removed() || is_drained) && !leaving.machine.facts.is_down()
             || self.is_leaving_etcd(leaving)
             || self.removals.contains(&leaving.machine.machine)

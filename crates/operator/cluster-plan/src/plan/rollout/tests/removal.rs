@@ -181,3 +181,10 @@ fn a_paused_cluster_removes_only_machines_that_it_is_already_draining() {
     assert_eq!(paused("w-02 current ready"), NOTHING);
     assert_eq!(paused("w-02 draining ready"), ["remove w-02"]);
 }
+
+#[test]
+fn control_plane_nodes_that_were_both_drained_still_leave_one_at_a_time() {
+    let leaving = ["cp-02 draining ready", "cp-03 draining ready"];
+    let case = Case::of(&["cp-01 current ready"]).leaving(&leaving);
+    assert_eq!(case.moves(), ["delete node of cp-02", "remove cp-02"]);
+}
