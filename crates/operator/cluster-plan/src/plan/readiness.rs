@@ -240,6 +240,11 @@ impl MachineState {
         self
     }
 
+    /// Whether a machine that has run a configuration is applying a new spec, so far without an error.
+    pub(super) fn is_applying(&self) -> bool {
+        matches!(&self.configuration, ConfigurationState::Behind(it) if it.error == ApplyError::None)
+    }
+
     /// Whether the activation of the current spec has failed.
     pub(super) fn has_failed(&self) -> bool {
         !self.is_on_hold && self.progress().is_some_and(|it| it.error.is_failure())

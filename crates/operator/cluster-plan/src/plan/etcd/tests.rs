@@ -177,7 +177,7 @@ fn a_machine_that_has_yet_to_join_does_not_supply_the_member_list() {
     configurations.next_back().unwrap().status = None;
     assert!(
         world.plan().status.etcd.is_some(),
-        "its Node vouches for it"
+        "the report of a machine with a Node counts"
     );
     let Workload::Reachable(view) = &mut world.observed.workload else {
         unreachable!()

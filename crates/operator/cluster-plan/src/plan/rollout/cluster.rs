@@ -55,9 +55,8 @@ impl RolloutNode<'_> {
     /// Whether a healthy node is applying a spec that was written outside a rollout, such as a new join target.
     pub(super) fn is_being_reconfigured(&self) -> bool {
         let machine = self.machine;
-        let is_applying = matches!(&machine.configuration, ConfigurationState::Behind(it) if it.error == ApplyError::None);
         self.stage == Stage::Current
-            && is_applying
+            && machine.is_applying()
             && machine.host.is_available
             && !machine.facts.needs_repair()
     }
@@ -123,7 +122,7 @@ impl<'a> ClusterState<'a> {
             RolloutNode {
                 machine,
                 stage,
-                is_activating: matches!(&machine.configuration, ConfigurationState::Behind(it) if it.error == ApplyError::None),
+                is_activating: machine.is_applying(),
                 active: join.or(operation.map(Operation::change)).or(update),
             }
         };
@@ -202,8 +201,8 @@ impl<'a> ClusterState<'a> {
     }
 
     /// Whether the removal of `leaving` is in progress, and so blocks `waiter`. A drain alone does not block a
-    /// machine that is down, because the removal may be waiting for that machine's repair, or one that is
-    /// drained too.
+    /// machine that is down, whose repair the removal may be waiting for. Nor does it block another drained
+    /// machine, or both would wait forever.
     pub(super) fn is_departing(&self, leaving: &Leaving, waiter: &MachineState) -> bool {
         let is_drained = leaving.machine.drain().is_some()
             && !waiter.facts.is_down()

@@ -48,6 +48,7 @@ fn of_change(
         return None;
     }
     // The health of a worker cannot be checked without the API server, and a rollback could undo its fix.
+    // During an outage, its host can still report that it is down. Just afterwards, its Node may only be late.
     let is_unobservable = machine.role == Role::Worker
         && machine.configuration == ConfigurationState::Applied
         && (machine.facts.serves != No || input.is_reachable())

@@ -78,11 +78,9 @@ fn advance(planner: &mut Planner<'_>, machine: &MachineState) {
     planner.push(machine, step);
 }
 
-/// The repair rule for a machine that may or may not have joined: in a long outage, a stopped control plane node
-/// that may have data is readopted, because the cluster may need it to recover.
+/// The repair rule for a machine that may or may not have joined: if no API server has worked for a long time, a
+/// control plane node that may have data is readopted, because the cluster may need it to recover.
 fn may_end_outage(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
-    let is_stopped = machine.role == Role::ControlPlane && outage::is_down(input);
-    is_stopped
-        && machine.facts.may_restore_member()
-        && input.workload.is_long_unreachable(input.now)
+    let is_long_down = outage::is_down(input) && input.workload.is_long_unreachable(input.now);
+    is_long_down && machine.role == Role::ControlPlane && machine.facts.may_restore_member()
 }

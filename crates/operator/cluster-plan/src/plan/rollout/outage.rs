@@ -45,9 +45,13 @@ pub(super) fn nothing_to_join(input: &RolloutInput<'_>, machine: &MachineState) 
     (has_to_join && is_down(input)).then_some(Blocker::NothingToJoin)
 }
 
-/// Whether the voters that NICO can update and for which `counts` holds, together with the others that still
-/// run, make a quorum.
-fn make_quorum(input: &RolloutInput<'_>, etcd: &Membership, counts: fn(Facts) -> bool) -> bool {
+/// Whether enough voters for a quorum either stay in the cluster and meet `counts`, or cannot be updated but
+/// still run etcd.
+fn has_enough_voters(
+    input: &RolloutInput<'_>,
+    etcd: &Membership,
+    counts: fn(Facts) -> bool,
+) -> bool {
     let repairable = input.machines.iter().filter(|it| counts(it.facts));
     let others = input.leavers().chain(input.excluded);
     let running = others.filter(|it| it.facts.runs_etcd == Yes);
@@ -60,14 +64,15 @@ fn make_quorum(input: &RolloutInput<'_>, etcd: &Membership, counts: fn(Facts) ->
 }
 
 /// Blocks the update of a member that only lacks a quorum, while the commit may have caused the outage: another
-/// control plane node runs it unverified, and has lost its etcd, or too few members run for a restart to help.
+/// control plane node runs it unverified. If that node and a majority of the voters still run etcd, the update goes
+/// ahead, because the commit may repair their connection.
 pub(super) fn unverified_commit(
     input: &RolloutInput<'_>,
     machine: &MachineState,
 ) -> Option<Blocker> {
     let etcd = input.etcd.filter(|it| it.is_leaderless && is_down(input))?;
     let runs_etcd = |it: &MachineState| it.facts.runs_etcd == Yes;
-    let enough_run = make_quorum(input, etcd, |it| {
+    let enough_run = has_enough_voters(input, etcd, |it| {
         it.may_restore_member() && it.runs_etcd != No
     });
     let other = input.machines.iter().find(|it| {
@@ -94,7 +99,7 @@ pub(super) fn needs_other_control_planes(
     }
     match (node.machine.facts.runs_etcd, input.etcd) {
         (Yes, Some(etcd)) => {
-            make_quorum(input, etcd, Facts::may_restore_member)
+            has_enough_voters(input, etcd, Facts::may_restore_member)
                 && etcd.is_leaderless
                 && input.workload.is_long_unreachable(input.now)
         }

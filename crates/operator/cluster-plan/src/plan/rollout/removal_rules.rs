@@ -144,7 +144,7 @@ fn quorum_without(cluster: &ClusterState<'_>, peer: &Peer) -> Option<Blocker> {
         true => quorum.holds(),
         false => quorum.removing(peer.is_up) == Effect::Kept,
     };
-    // An inferred member counts as up while its Node is Ready, which outlasts its host.
+    // A member that is inferred from its Node still counts as up for a while after its host has gone down.
     let is_counted = |it: &MachineState| cluster.input.peer_of(it).is_some_and(|it| it.is_up);
     let unseen = cluster.that(|it| it.machine.facts.responds == No && is_counted(it.machine));
     let cause = unseen

@@ -142,13 +142,14 @@ fn serving_control_plane(
     blockers
 }
 
-/// Blocks the restart of a control plane node if etcd would lose its quorum, together with the other restarts. If
-/// the member list is unknown, each control plane Node counts as one member, and a Ready Node as a healthy one.
+/// Blocks a restart if etcd would lose its quorum. Members that are activating a system count as down. If the member
+/// list is unknown, each control plane Node counts as one member, and a Ready Node as a healthy one.
 pub(super) fn quorum_at_risk(
     cluster: &ClusterState<'_>,
     machine: &MachineState,
 ) -> Option<Blocker> {
     let input = cluster.input;
+    let is_node = |it: &MachineState| it.role == Role::ControlPlane && it.is_registered();
     let (mut quorum, counts) = match input.etcd {
         Some(etcd) => {
             let own = input.peer_of(machine)?;
@@ -161,7 +162,7 @@ pub(super) fn quorum_at_risk(
         None => {
             let leaving = input.leavers();
             let nodes = (input.machines.iter().chain(input.excluded).chain(leaving))
-                .filter(|it| it.role == Role::ControlPlane && it.is_registered());
+                .filter(|it| is_node(it));
             let quorum = Quorum {
                 voters: nodes.clone().count(),
                 healthy: nodes.filter(|it| !it.facts.is_down()).count(),
@@ -171,14 +172,6 @@ pub(super) fn quorum_at_risk(
         }
     };
     let holds = quorum.holds() || input.etcd.is_some_and(Membership::has_leader);
-    let is_up = |it: &MachineState| match input.etcd {
-        Some(_) => input
-            .peer_of(it)
-            .is_some_and(|it| it.is_up && !it.is_learner),
-        None => it.is_registered() && !it.facts.is_down(),
-    };
-    let restarting =
-        cluster.that(|it| it.is_beside(machine) && it.is_activating && is_up(it.machine));
     // Around an outage, a Ready Node does not show that its member works.
     if input.uncertainty().is_some() {
         let is_presumed = |it: &&Peer| it.is_presumed && it.is_up && !it.is_learner;
@@ -188,6 +181,11 @@ pub(super) fn quorum_at_risk(
             return input.uncertainty();
         }
     }
+    let votes = |it: &MachineState| match input.peer_of(it) {
+        Some(peer) => peer.is_up && !peer.is_learner,
+        None => input.etcd.is_none() && is_node(it) && !it.facts.is_down(),
+    };
+    let restarting = cluster.that(|it| !it.is(machine) && it.is_activating && votes(it.machine));
     quorum.healthy = quorum.healthy.saturating_sub(restarting.len());
     (counts && holds && quorum.stopping(true) == Effect::Lost)
         .then_some(Blocker::EtcdQuorumAtRisk(quorum))

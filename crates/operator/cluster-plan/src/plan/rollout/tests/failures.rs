@@ -61,3 +61,20 @@ fn drift_is_staged_like_an_update_unless_the_rollout_is_paused_or_has_failed() {
         NOTHING
     );
 }
+
+#[test]
+fn a_rollback_counts_the_restart_of_a_worker_only_if_it_still_votes() {
+    let lines = [
+        "cp-01 not-activated ready",
+        "cp-02 current ready",
+        "w-01 changing ready",
+    ];
+    for (third, expected) in [
+        ("cp-03", "roll back cp-01"),
+        ("w-01", "defer rollback of cp-01"),
+    ] {
+        let members = [("cp-01", Healthy), ("cp-02", Healthy), (third, Healthy)];
+        let case = Case::of(&lines).observed(Distribution::K3s, &members);
+        assert_eq!(case.moves(), [expected]);
+    }
+}
