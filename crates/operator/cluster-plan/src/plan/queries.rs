@@ -75,14 +75,17 @@ pub fn hosts_to_inspect(observed: &Observed) -> Vec<MachineName> {
     let etcd = observed.cluster.status.iter().flat_map(|it| &it.etcd);
     let members = etcd.flat_map(|etcd| &etcd.members);
     let with_member: Vec<&str> = members.filter_map(|it| it.machine.as_deref()).collect();
-    let is_inspected =
-        |(name, machine): &(&MachineName, &Arc<Machine>)| match observed.claim(machine) {
-            Claim::Ours(Role::ControlPlane) => true,
-            Claim::Ours(Role::Worker) => with_member.contains(&name.as_str()),
+    let is_inspected = |(name, machine): &(&MachineName, &Arc<Machine>)| {
+        let has_member = with_member.contains(&name.as_str());
+        match observed.claim(machine) {
+            Claim::Ours(role) => role == Role::ControlPlane || has_member,
             // After a restore, or when a Machine is recreated, the claim is lost but the host keeps running.
-            Claim::None => observed.configuration_of(name).is_some_and(is_running),
+            Claim::None => {
+                (observed.configuration_of(name)).is_some_and(|it| is_running(it) || has_member)
+            }
             Claim::Other { .. } => false,
-        };
+        }
+    };
     let machines = observed.machines.iter().filter(is_inspected);
     machines.map(|(name, _)| name.clone()).collect()
 }

@@ -190,3 +190,28 @@ fn a_machine_of_a_forgotten_cluster_is_not_readopted_during_a_partition() {
     ];
     converges(&setup, &events);
 }
+
+#[test]
+fn a_recreated_machine_that_joined_etcd_in_a_failed_activation_counts_toward_the_quorum() {
+    let mut setup = Setup::one_cluster(Kubeadm, 2, 0);
+    let shape = &mut setup.clusters[0];
+    (shape.drains, shape.rolls_back) = (false, false);
+    setup.spare = 2;
+    let events = [
+        Event::Push(0, Quality::FailsAfterJoining(2)),
+        Event::Select(0, Plane::Control, Choice::Even),
+        run(11, 11),
+        Event::Strand(0),
+        Event::ToggleMachine(2),
+        Event::PowerOff(2),
+        run(10, 3),
+        push_that_breaks(Component::ApiServer, 4),
+        Event::PowerOff(0),
+        Event::Recover,
+        run(7, 11),
+        Event::DeleteKubeconfig(0),
+        push_that_breaks(Component::ApiServer, 0),
+        run(3, 15),
+    ];
+    converges(&setup, &events);
+}
