@@ -288,8 +288,13 @@ fn first_activations(world: &World, number: usize, plan: &Plan) -> Result<(), St
         // After a failed first activation, the guard keeps the new system if its etcd member has joined.
         // Such a machine is already in the cluster, so this action is not a join.
         let is_member = world.has_member_data(number, &machine_of(created));
+        // A former member that was readopted is repaired before the others are updated, like a reinstalled one.
+        let data = world.hosts[&machine_of(created)].data;
+        let is_readopted = created.annotations().contains_key(labels::RESTORED)
+            && data.is_some_and(|it| it.cluster == number && it.member.is_some());
         if created.spec.hold
             || is_member
+            || is_readopted
             || existing.is_some_and(|it| has_joined(world, number, it))
         {
             continue;
