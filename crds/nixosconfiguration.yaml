@@ -75,6 +75,12 @@ spec:
                       it rolls back.
                     pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
                     type: string
+                  minHealthyTime:
+                    description: |-
+                      Time for which the host watches the services that the activation starts. One that crashes
+                      within this time, and does not recover, fails the activation. The default is 10 seconds.
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                    type: string
                   reboot:
                     description: |-
                       Reboot policy. `Never` only reports the need for a reboot in `status.rebootRequired`.
@@ -327,8 +333,8 @@ spec:
                 type: string
               failedUnits:
                 description: |-
-                  systemd units that were failing both before and after the activation. They did not cause a
-                  rollback, because the new configuration did not break them.
+                  systemd units that were failing both before and after the activation, and so caused no
+                  rollback. After a rollback, also the units that did not come back.
                 items:
                   type: string
                 type: array

@@ -56,6 +56,7 @@ const FLAKE: &str = r#"{
           more = ''
             printf %s "$interface" >"$out/init-interface-version"
             printf %s "$inhibitors" >"$out/switch-inhibitors"
+            printf %s "$check" >"$out/pre-switch-check"
           '';
         in {
           config.system.build.toplevel = derivation (base.drvAttrs // {
@@ -63,6 +64,7 @@ const FLAKE: &str = r#"{
             initrd = ./kernel;
             interface = builtins.readFile ./interface;
             inhibitors = builtins.readFile ./inhibitors;
+            check = builtins.readFile ./check.sh;
             args = [ "-euc" (build + "\n" + builtins.elemAt base.args 1 + more) ];
           });
         };
@@ -110,6 +112,7 @@ impl OneHost {
             ("system.conf", ""),
             ("interface", "systemd 2"),
             ("inhibitors", ""),
+            ("check.sh", ""),
         ] {
             one.write(path, content)?;
         }
@@ -139,6 +142,7 @@ impl OneHost {
         let mut spec = json!({
             "gitRepo": format!("file://{}", self.repository.path().display()),
             "flake": "#web", "onRemoveFlake": "#minimal", "machineRef": {"name": "m"},
+            "activation": {"minHealthyTime": "0s"},
         });
         merge(&mut spec, change);
         self.apply("NixosConfiguration", "web", &spec).await
@@ -156,7 +160,7 @@ impl OneHost {
     /// Writes a file of the repository: `content` names the system, `behaviour` is what its
     /// activation script does (`nothing`, what that of `minimal` does), `build.sh` what its build
     /// does, `kernel` is its kernel, `units.nix` its units (`minimal.nix`, those of `minimal`),
-    /// `system.conf` is for systemd,
+    /// `system.conf` is for systemd, `check.sh` is its pre-switch check,
     /// `interface` that of its init, and `inhibitors` are what a running system cannot change.
     ///
     /// # Errors

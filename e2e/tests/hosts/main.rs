@@ -17,6 +17,7 @@ mod progress;
 mod removal;
 mod retries;
 mod rke2;
+mod rollbacks;
 mod sandbox;
 mod secrets;
 mod starters;

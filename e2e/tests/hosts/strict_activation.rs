@@ -6,14 +6,14 @@ use nico_api::{NixosConfigurationStatus, condition};
 use nico_e2e::{OneHost, eventually, skipped};
 use serde_json::json;
 
-const WEB: &str = "ExecStart=/bin/sleep infinity";
+pub const WEB: &str = "ExecStart=/bin/sleep infinity";
 /// The same after a change.
-const NEWER_WEB: &str = "ExecStart=/bin/sleep 1000000";
+pub const NEWER_WEB: &str = "ExecStart=/bin/sleep 1000000";
 /// Needs a disk.
 const DATA: &str = "Type=oneshot\nRemainAfterExit=yes\nExecStart=/bin/test -e /var/disk";
 
 /// A host that runs `first` with these units.
-async fn start(units: &[(&str, &str)]) -> Result<OneHost> {
+pub async fn start(units: &[(&str, &str)]) -> Result<OneHost> {
     let one = OneHost::start(&[]).await?;
     one.on_host("touch /var/disk")?;
     one.units(units)?;
@@ -41,7 +41,7 @@ async fn events(one: &OneHost) -> Result<String> {
     one.lab.kubectl(&["get", "events", "-o", path]).await
 }
 
-fn current(one: &OneHost) -> Result<String> {
+pub fn current(one: &OneHost) -> Result<String> {
     one.on_host("readlink /run/current-system")
 }
 
@@ -54,7 +54,7 @@ async fn a_unit_that_failed_before_undoes_no_change_and_is_named() -> Result<()>
     let first = current(&one)?;
     one.on_host("rm /var/disk; ! systemctl restart data")?;
     one.units(&[("web", NEWER_WEB), ("data", DATA)])?;
-    let second = one.push("second", "")?;
+    let second = one.push("second", "echo 'the key server is away'; false")?;
     let system = one.staged(&second, json!({})).await?;
 
     // The verdict is over all units; the new system stays; much is said of each that failed.
@@ -71,6 +71,9 @@ async fn a_unit_that_failed_before_undoes_no_change_and_is_named() -> Result<()>
     for kind in ["Ready", "Activated"] {
         let message = message(&status, kind);
         ensure!(message.contains("still failing: data.service"), "{message}");
+        // The failed unit has replaced the exit code of the script.
+        ensure!(message.contains("activation script failed"), "{message}");
+        ensure!(message.contains("the key server is away"), "{message}");
     }
     let events = events(&one).await?;
     ensure!(

@@ -52,6 +52,10 @@ pub const APPROVED: &str = "nico.homystack.com/approved";
 /// which the result of the disruption check holds. No disruption starts later.
 pub const PERMIT_EXPIRES: &str = "nico.homystack.com/permit-expires";
 
+/// Annotation on a cluster's NixosConfiguration during its update: the number of seconds after which the host
+/// stops an activation that hangs, and rolls back.
+pub const ACTIVATION_TIMEOUT: &str = "nico.homystack.com/activation-timeout";
+
 /// Annotation on a MachineOperation: the UID that the operation had when the operator first saw it.
 /// An operation that is restored from a backup gets a new UID that no longer matches, and is not run.
 pub const ORIGINAL_UID: &str = "nio.homystack.com/original-uid";

@@ -208,6 +208,11 @@ pub struct Activation {
     )]
     #[schemars(schema_with = "crate::schema::duration")]
     pub confirm_timeout: Duration,
+    /// Time for which the host watches the services that the activation starts. One that crashes
+    /// within this time, and does not recover, fails the activation. The default is 10 seconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "crate::schema::duration")]
+    pub min_healthy_time: Option<Duration>,
     /// Whether the host rolls back to the previous generation if the activation is not confirmed.
     #[serde(default = "default_true", skip_serializing_if = "Clone::clone")]
     pub rollback: bool,
@@ -233,6 +238,7 @@ impl Default for Activation {
         Self {
             action: ActivationAction::default(),
             confirm_timeout: default_confirm_timeout(),
+            min_healthy_time: None,
             rollback: true,
             reboot: RebootPolicy::default(),
         }
@@ -306,8 +312,8 @@ pub struct NixosConfigurationStatus {
     /// to take effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reboot_required: Option<bool>,
-    /// systemd units that were failing both before and after the activation. They did not cause a
-    /// rollback, because the new configuration did not break them.
+    /// systemd units that were failing both before and after the activation, and so caused no
+    /// rollback. After a rollback, also the units that did not come back.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failed_units: Vec<String>,
     /// Warning about an activation that had problems but was not rolled back.

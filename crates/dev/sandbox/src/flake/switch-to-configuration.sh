@@ -5,13 +5,14 @@
 # it knows neither mounts nor swap. Without systemd it only runs the activation script.
 #
 # 0: all is well   1: refused before anything was changed   2: the activation script failed
-# 4: a unit of the host fails   11: another one is at it   100: only a reboot can do this
+# 4: a unit of the host fails   11: another one is at it, or logind is away   100: only a reboot can do this
 set -u
 export LC_ALL=C
 
 system=@system@
 running=/run/current-system
 boot_default=/var/lib/boot-loader/default
+start_list=/run/nixos/start-list
 journal=/var/log/activations
 action=${1-}
 export NIXOS_ACTION="$action"
@@ -31,9 +32,14 @@ has_systemd() {
   [ -d /run/systemd/system ]
 }
 
-# `do_pre_switch_check`: nothing is changed yet, and `boot` is not checked. NixOS 26.05 brings a check
-# of its own: what both systems name in `switch-inhibitors` has to be the same.
+# `do_pre_switch_check`: nothing is changed yet. The checks of the system run for every action. NixOS 26.05
+# brings one of its own, which skips `boot`: what both systems name in `switch-inhibitors` has to be the same.
 check() {
+  [ "${NIXOS_NO_CHECK-}" != 1 ] || return 0
+  if [ -s "$system/pre-switch-check" ] && ! sh "$system/pre-switch-check" "$system" "$action" 9>&-; then
+    say "Pre-switch checks failed"
+    exit 1
+  fi
   [ "$action" != boot ] && [ -e "$running/switch-inhibitors" ] || return 0
   changes=$(while IFS='=' read -r name value; do
     before=$(sed -n "s/^$name=//p" "$running/switch-inhibitors")
@@ -53,8 +59,9 @@ install_boot_loader() {
   for generation in /nix/var/nix/profiles/system-*-link; do
     [ "$(readlink -f "$generation")" = "$system" ] || continue
     mkdir -p "${boot_default%/*}"
-    ln -sfn "$system" "$boot_default.new" && mv -T "$boot_default.new" "$boot_default"
-    return
+    ln -sfn "$system" "$boot_default.new" && mv -T "$boot_default.new" "$boot_default" && return
+    say "Failed to install bootloader"
+    exit 1
   done
 }
 
@@ -78,7 +85,7 @@ compare() {
     esac
     if [ ! -e "$new" ]; then
       has_line "$old" X-StopOnRemoval=false || stop="$stop $unit"
-    elif cmp -s "$old" "$new"; then
+    elif cmp -s "$old" "$new" || [ "${unit%.socket}" != "$unit" ]; then
       continue
     elif has_line "$new" X-ReloadIfChanged=true; then
       reload="$reload $unit"
@@ -114,6 +121,12 @@ job() {
 # Every user who is logged in has a systemd, whose units are reloaded, too: root for one, when it
 # was root's session that this was started from.
 reload_users() {
+  # `die` exits with the last errno. The units that were stopped stay in the list for the next run.
+  if [ -f /etc/systemd/system/systemd-logind.service ] && [ ! -s /etc/systemd/system/systemd-logind.service ] ||
+    [ -L /run/systemd/system/systemd-logind.service ]; then
+    say "Unable to list users with logind: Unit dbus-org.freedesktop.login1.service is masked."
+    exit 11
+  fi
   for session in /run/user/*; do
     [ -d "$session" ] || continue
     say "reloading user units for ${session##*/}..."
@@ -160,6 +173,8 @@ switch() {
     exit "$status"
   fi
   compare
+  start=$(cat "$start_list" 2>/dev/null)$start
+  printf %s "$start" >"$start_list"
   [ -z "$stop" ] || say "stopping the following units:$stop"
   job stop $stop
   [ -z "$kept" ] || say "NOT restarting the following changed units:$kept"
@@ -181,6 +196,7 @@ switch() {
   job restart $restart
   [ -z "$start" ] || say "starting the following units:$start"
   job start $start $targets
+  rm -f "$start_list"
   judge
   note end
   exit "$status"

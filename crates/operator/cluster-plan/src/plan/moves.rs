@@ -1,5 +1,7 @@
 //! Converts the steps of a rollout into actions.
 
+use std::time::Duration;
+
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::names::MachineName;
@@ -12,6 +14,7 @@ use super::configuration::{is_same_revision, without_user_fields};
 use super::health_check::HealthCheck;
 use super::inventory::Inventory;
 use super::operations::{join, member_removal};
+use super::progress::has_run;
 use super::rollout::{Move, Permit};
 use super::{Assessment, cluster_init, deletion};
 
@@ -44,6 +47,16 @@ pub(super) fn change(
         configuration
             .annotations_mut()
             .extend(permit.map(Permit::annotation));
+        // A rollback gets no limit, because stopping it would return the host to the failed system.
+        let is_update = annotations.changing_since.is_some() && annotations.failure.is_none();
+        if is_update && permit.is_some() && existing.is_some_and(has_run) {
+            let rollout = inventory.observed.cluster.spec.rollout.clone();
+            let limit = Duration::from(rollout.unwrap_or_default().node_ready_timeout);
+            let key = labels::ACTIVATION_TIMEOUT.to_owned();
+            configuration
+                .annotations_mut()
+                .insert(key, limit.as_secs().to_string());
+        }
         if existing.is_some_and(|it| it.annotations().contains_key(labels::RESTORED)) {
             mark_as_restored(&mut configuration);
         }

@@ -363,6 +363,9 @@ impl Run<'_> {
         let awaited = self.awaited_space(error).await;
         self.progress.fail(&failure, Timestamp::now());
         self.progress.await_space(awaited);
+        if let StepError::RolledBack(record) = error {
+            self.progress.add_failed_units(&record.lost);
+        }
         self.write().await?;
         // Delete the record only if the host runs its previous system. After any other failure, the
         // record must stay on the host so that the running system is not mistaken for a confirmed one.

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
 use nico_api::git_sync::SyncedCommit;
-use nico_api::labels::RECONCILE_AT;
+use nico_api::labels::{CLUSTER, RECONCILE_AT};
 use nico_api::names::{CommitId, FlakeAttribute, FlakeReference, GitUrl};
 use nico_api::nixos_configuration::{ActivationAction, RebootPolicy, Step};
 use nico_api::reason::ConfigurationReason;
@@ -18,6 +19,8 @@ use super::install::repeat_annotation;
 use crate::git;
 use crate::hash::FieldHash;
 use crate::nix::Provenance;
+
+const DEFAULT_MIN_HEALTHY_TIME: Duration = Duration::from_secs(10);
 
 /// The purpose of changing a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,6 +44,8 @@ pub(super) struct Request {
     pub(super) attribute: FlakeAttribute,
     pub(super) action: ActivationAction,
     pub(super) confirm_timeout: Duration,
+    /// Time for which the services that the activation starts are watched.
+    pub(super) min_healthy_time: Duration,
     /// Whether the host rolls back automatically.
     pub(super) rollback: bool,
     /// Whether the host may be rebooted into a new kernel.
@@ -157,6 +162,12 @@ impl Request {
             attribute,
             action: activation.action,
             confirm_timeout: activation.confirm_timeout.into(),
+            min_healthy_time: match activation.min_healthy_time {
+                Some(time) => time.into(),
+                // The health check of the cluster watches the services of its nodes.
+                None if configuration.labels().contains_key(CLUSTER) => Duration::ZERO,
+                None => DEFAULT_MIN_HEALTHY_TIME,
+            },
             rollback: activation.rollback,
             hold: spec.hold && purpose == Purpose::Install,
             // A reboot would undo a `Test` activation.

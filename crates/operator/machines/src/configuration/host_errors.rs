@@ -57,6 +57,13 @@ pub(super) fn full_disk(record: &Record) -> Option<ConfigurationReason> {
     })
 }
 
+/// Returns the reason for a rollback that the host caused. The output of a failed unit says nothing about the
+/// host, because systemd makes file systems read-only for a service.
+pub(super) fn of_rollback(record: &Record) -> Option<ConfigurationReason> {
+    let is_own_write = matches!(record.cause, Some(Cause::Boot | Cause::Profile));
+    full_disk(record).or_else(|| classify(&record.output).filter(|_| is_own_write))
+}
+
 /// Returns instructions for fixing a host problem.
 pub(super) fn advice(reason: ConfigurationReason) -> Option<&'static str> {
     match reason {
@@ -75,7 +82,7 @@ pub(super) fn advice(reason: ConfigurationReason) -> Option<&'static str> {
         ConfigurationReason::HostReadOnly => Some(
             "use `findmnt -t notmpfs` and `dmesg` on the machine to find out why the file \
              system is read-only (often a failing disk), and remount it read-write; NICO \
-             retries automatically",
+             retries automatically, but a rollout that has failed needs `nico reconcile CLUSTER`",
         ),
         ConfigurationReason::RootRequired => Some(
             "allow the user to run sudo or doas without a password \

@@ -169,6 +169,14 @@ impl Progress {
         }
     }
 
+    /// Records the units that did not come back with a rollback.
+    pub(super) fn add_failed_units(&mut self, units: &[String]) {
+        let failed = &mut self.status.failed_units;
+        failed.extend_from_slice(units);
+        failed.sort();
+        failed.dedup();
+    }
+
     /// Records that the attempt is waiting, with the cause.
     pub(super) fn waiting(&mut self, message: &str, now: Timestamp) {
         let reason = ConfigurationReason::InProgress;

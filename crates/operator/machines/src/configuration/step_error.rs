@@ -138,7 +138,7 @@ impl StepError {
                 ConfigurationReason::NotConfirmed
             }
             Self::RolledBack(record) => {
-                host_errors::full_disk(record).unwrap_or(ConfigurationReason::RolledBack)
+                host_errors::of_rollback(record).unwrap_or(ConfigurationReason::RolledBack)
             }
             Self::NotActivated(record) => host_errors::full_disk(record)
                 .or_else(|| host_errors::classify(&record.output))

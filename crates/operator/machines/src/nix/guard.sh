@@ -1,7 +1,7 @@
 # The guard of a host: changes it once for each attempt, and undoes what nobody confirms.
 #
 # usage: inspect          what the host runs, one fact a line
-#        start ATTEMPT SYSTEM ACTION ROLLBACK SECONDS LIMIT FILES
+#        start ATTEMPT SYSTEM ACTION ROLLBACK SECONDS LIMIT FILES [DEADLINE WATCH RETURN]
 #                         changes the host; waits until it waits for a confirmation, or is done
 #        confirm ATTEMPT  keeps the change; waits until it is kept or undone
 #        forget ATTEMPT   removes the record of a change that has ended
@@ -10,7 +10,9 @@
 #
 # ACTION is switch, boot or test; ROLLBACK is yes or no; SECONDS are those to wait for a
 # confirmation; LIMIT are those that a step may take; FILES is the set of files that goes with
-# the system, below /var/lib/nio, or empty when the files stay as they are.
+# the system, below /var/lib/nio, or empty when the files stay as they are. DEADLINE replaces LIMIT
+# for the switch to SYSTEM. WATCH is the number of seconds for which the services that it starts are
+# watched. RETURN is yes if SYSTEM ran before the current one, whose update has failed.
 #
 # With ROLLBACK=yes the new system is first made to run only (`test`). Profile and boot entry
 # follow when it is confirmed, so that a host which is rebooted before that comes up as it was.
@@ -44,6 +46,7 @@ shown_files=/var/lib/nio/files
 
 busy=75 refused=74 not_started=71
 others_seconds=300
+no_check='' logged=0
 
 # deploy-rs sets the profile to a directory of links to the files of the system.
 profile_system() {
@@ -99,15 +102,28 @@ run_logged() {
 }
 
 # Whoever changes the host by hand meanwhile is waited for: the program in Perl did that itself, its
-# successor ends with 11.
+# successor ends with 11. That code alone proves nothing, because other errors exit with their errno.
 switch_to() {
   free=$(($(seconds_since_boot) + others_seconds))
   while :; do
-    run_logged "$1/bin/switch-to-configuration" "$2" && return
+    : >>"$lock/log"
+    logged=$(wc -c <"$lock/log")
+    run_logged env NIXOS_NO_CHECK="$no_check" "$1/bin/switch-to-configuration" "$2" && return
     result=$?
-    [ "$result" = 11 ] && [ "$(seconds_since_boot)" -lt "$free" ] || return "$result"
+    [ "$result" = 11 ] && switch_said 'Could not acquire lock' &&
+      [ "$(seconds_since_boot)" -lt "$free" ] || return "$result"
     sleep 1
+    # A rollback has to return to the result of the manual change.
+    if [ "$rollback/$2" = yes/test ] && [ -z "$cause" ]; then
+      remember_system
+      remember_units
+    fi
   done
+}
+
+# Whether the last run of switch-to-configuration printed a line that starts with this text.
+switch_said() {
+  tail -c "+$((logged + 1))" "$lock/log" | grep -q "^$1"
 }
 
 # Keeps what was said so far, for what is said later hides it: the way back says much, and
@@ -120,6 +136,7 @@ keep_words() {
     if [ "$(grep -c '' "$lock/log")" -le 20 ]; then
       cat "$lock/log"
     else
+      [ -z "$script" ] || sed -n '1,/^Failed to run activate script/p' "$lock/log" | tail -n 7 | grep -iv fail
       grep -i fail "$lock/log" | head -n 8
       tail -n 12 "$lock/log" | grep -iv fail
     fi
@@ -171,6 +188,7 @@ is_for_next_boot() {
 # something to go back to; what the host runs then says whether it worked.
 undo() {
   cause=$1 status=$2
+  [ "$cause" != boot ] || ! switch_said 'Pre-switch checks failed' || cause=check
   keep_words
   if [ "$rollback" = no ] || must_stay; then
     [ "$stays" != etcd ] || make_boot_default
@@ -178,11 +196,14 @@ undo() {
     return
   fi
   save rolling-back
+  # A check, for example one against downgrades, must not keep the host from the system that it ran.
+  no_check=1
   # First, for the system of before looks at them when it is activated.
   [ -z "$files" ] || show_files "$files_before" 2>>"$lock/log"
   restore_profile
   if [ "$cause" != rebooted ] && ! is_for_next_boot && [ -n "$before" ]; then
     switch_with_token "$before" test
+    [ "$(readlink -f "$running")" != "$before" ] || restore_units
   fi
   if is_back; then
     [ -z "$files" ] || rm -rf "${shown_files%/*}/$files"
@@ -208,8 +229,12 @@ activate() {
   wait_for_boot || late=yes
   remember_units
   began=$(seconds_since_boot)
+  step_limit=$limit limit=$deadline
   switch_with_token "$system" "$1"
   status=$?
+  limit=$step_limit
+  # The exit code of a failed script is replaced by 4 if any unit has failed.
+  ! switch_said 'Failed to run activate script' || script=failed
   # What the change newly wants is not started by a boot that goes on for ever.
   [ -z "$late" ] || systemctl start --no-block default.target 2>>"$lock/log"
   cause=switch
@@ -219,7 +244,7 @@ activate() {
   4) has_systemd || return ;;
   # It timed out, most likely while it waited for one of these.
   124 | 137)
-    broken=$(unwell_units | sed -n 's/^starting\( [^ ]*\).*/\1/p' | tr -d '\n')
+    broken=$(hanging_units)
     return 1
     ;;
   *)
@@ -228,6 +253,7 @@ activate() {
     return
     ;;
   esac
+  watch_started_services "$began" "$watch"
   compare_units "$began"
   cause=units
   [ -z "$broken" ] || return
@@ -243,6 +269,10 @@ is_refused() {
   [ "$1" = 1 ] || return
   limited "$system/bin/switch-to-configuration" check >"$lock/check" 2>&1 </dev/null
   [ $? = 1 ] && ! grep -qi '^usage' "$lock/check"
+}
+
+inhibitors() {
+  cat "$1/switch-inhibitors" 2>/dev/null
 }
 
 # Ends with a record only when there is something to tell.
@@ -285,20 +315,27 @@ use_programs_of_before() {
   [ -z "$before" ] || PATH=$before/sw/bin:$PATH
 }
 
-change() {
-  boot=$(boot_id)
+# Records the system to which a rollback returns.
+remember_system() {
   before=$(readlink -f "$running") && [ -e "$running" ] || before=''
   before_profile=$(readlink -f "$profile") && [ -e "$profile" ] || before_profile=''
   before_link=$(readlink "$profile" 2>/dev/null)
-  files_before=$(readlink "$shown_files" 2>/dev/null)
-  cause='' status='' deferred='' failing='' broken='' stays='' failure=''
-  rm -f "$lock/log" "$lock/said"
   use_programs_of_before
+  save activating && { [ -z "$before" ] || ln -sfn "$before" "$gc_root"; }
+}
+
+change() {
+  boot=$(boot_id)
+  files_before=$(readlink "$shown_files" 2>/dev/null)
+  cause='' status='' deferred='' failing='' broken='' stays='' failure='' script='' lost=''
+  rm -f "$lock/log" "$lock/said" "$lock/active"
   {
-    save activating && { [ -z "$before" ] || ln -sfn "$before" "$gc_root"; } &&
-      { [ -z "$files" ] || show_files "$files"; }
+    remember_system && { [ -z "$files" ] || show_files "$files"; }
   } 2>"$lock/refused" || return
   rm "$lock/refused"
+  # A change of the inhibitors needs a reboot in either direction.
+  no_check=''
+  [ "$is_return" != yes ] || [ "$(inhibitors "$before")" != "$(inhibitors "$system")" ] || no_check=1
   if [ "$rollback" = no ] && [ "$action" != test ]; then
     set_profile || {
       undo profile $?
@@ -371,6 +408,7 @@ run() {
   recover
   if [ "$attempt" != "$2" ]; then
     attempt=$2 system=$3 action=$4 rollback=$5 seconds=$6 files=$8
+    deadline=${9:-$limit} watch=${10:-0} is_return=${11:-no}
     change
   fi
   if [ -e "$lock/refused" ]; then

@@ -126,6 +126,12 @@ pub struct Activation<'a> {
     pub confirm_timeout: Option<Duration>,
     /// Timeout for each step on the host.
     pub timeout: Duration,
+    /// Timeout for the switch to the new system, which may be shorter than that of the other steps.
+    pub switch_timeout: Duration,
+    /// Time for which the services that the activation starts are watched for a first crash.
+    pub min_healthy_time: Duration,
+    /// Whether the host ran this system before an update that has failed. Pre-switch checks are then skipped.
+    pub is_rollback: bool,
     /// The directory of delivered files to activate with the system, relative to `/var/lib/nio`.
     /// The link `/var/lib/nio/files` points to this directory unless the activation is rolled back.
     /// `None` keeps the current files.
@@ -208,8 +214,11 @@ pub async fn activate(
         &seconds.to_string(),
         &activation.timeout.as_secs().to_string(),
         activation.files.unwrap_or_default(),
+        &activation.switch_timeout.as_secs().max(1).to_string(),
+        &activation.min_healthy_time.as_secs().to_string(),
+        if activation.is_rollback { "yes" } else { "no" },
     ];
-    let timeout = activation.timeout * 2 + GUARD_ALLOWANCE;
+    let timeout = activation.timeout * 2 + activation.min_healthy_time + GUARD_ALLOWANCE;
     let task = "activate the system";
     run_and_parse(session, task, &arguments, timeout, redactor).await
 }

@@ -99,7 +99,7 @@ save() {
   (umask 022 && mkdir -p "${directory%/*}") && mkdir -p "$directory" || return
   {
     for name in attempt system action rollback boot before before_link before_profile \
-      files files_before state cause status deferred failing broken stays; do
+      files files_before state cause status deferred failing broken stays script lost; do
       eval "printf '%s=%s\n' $name \"\$$name\""
     done
     if [ -e "$lock/said" ]; then
@@ -115,13 +115,14 @@ save() {
 load() {
   attempt='' system='' action='' rollback='' boot='' before='' before_link='' before_profile=''
   files='' files_before='' state='' cause='' status='' deferred='' failing='' broken='' stays=''
+  script='' lost=''
   [ -r "$record" ] || return 1
   while IFS= read -r line; do
     case $line in
     said=*) ;;
     attempt=* | system=* | action=* | rollback=* | boot=* | before=* | before_link=* | \
       before_profile=* | files=* | files_before=* | state=* | cause=* | status=* | \
-      deferred=* | failing=* | broken=* | stays=*)
+      deferred=* | failing=* | broken=* | stays=* | script=* | lost=*)
       value=${line#*=}
       eval "${line%%=*}=\$value"
       ;;

@@ -148,6 +148,86 @@ remember_units() {
   done <<END
 $(unwell_units)
 END
+  jobs_before=$(running_jobs)
+  wanted_units | while read -r unit _; do
+    contains "$ailing$suspect" "$unit" || echo "$unit"
+  done >"$lock/active"
+}
+
+# Prints the active services and sockets that a target needs, as NAME SUB-STATE SECOND, where SECOND
+# is that of their start, counted from the boot.
+wanted_units() {
+  has_systemd || return 0
+  properties=Id,ActiveState,SubState,WantedBy,RequiredBy,ActiveEnterTimestampMonotonic
+  { systemctl show --no-pager --property="$properties" '*.service' '*.socket' 2>/dev/null && echo; } | {
+    is_wanted=''
+    while IFS= read -r line; do
+      case $line in
+      WantedBy=*.target* | RequiredBy=*.target*) is_wanted=yes ;;
+      Id=*) Id=${line#*=} ;;
+      ActiveState=*) ActiveState=${line#*=} ;;
+      SubState=*) SubState=${line#*=} ;;
+      ActiveEnter*=*) entered=${line#*=} ;;
+      '')
+        [ -z "$is_wanted" ] || [ "$ActiveState" != active ] || echo "$Id $SubState $((entered / 1000000))"
+        is_wanted=''
+        ;;
+      esac
+    done
+  }
+}
+
+running_jobs() {
+  has_systemd || return 0
+  systemctl list-jobs --no-legend --no-pager --full 2>/dev/null | while read -r _ unit _ job_state _; do
+    [ "$job_state" != running ] || printf ' %s' "$unit"
+  done
+}
+
+# Prints the units that the activation is still starting or stopping.
+hanging_units() {
+  for unit in $(running_jobs); do
+    contains "$jobs_before" "$unit" || printf ' %s' "$unit"
+  done
+}
+
+# Waits until the services that were started since BEGAN have run for SECONDS, so that `compare_units`
+# sees a first crash that comes late. usage: watch_started_services BEGAN SECONDS
+watch_started_services() {
+  [ "$2" -gt 0 ] || return 0
+  last=$(wanted_units | sed -n 's/^[^ ]*\.service running //p' | sort -n | tail -n 1)
+  [ "${last:--1}" -ge "$1" ] || return 0
+  while [ "$(seconds_since_boot)" -le $((last + $2)) ]; do sleep 0.5; done
+}
+
+# After a rollback, starts the units that were active before the change and are not now: a switch that
+# stops halfway leaves them stopped. Sets `lost` to those that do not come back.
+restore_units() {
+  [ -s "$lock/active" ] || return 0
+  restored=$(seconds_since_boot)
+  lost=$(lost_units)
+  [ -n "$lost" ] || return 0
+  systemctl daemon-reload
+  # shellcheck disable=SC2086
+  timeout "$crash_seconds" systemctl start $lost 2>>"$lock/log"
+  # A simple service counts as started before it has had the time to fail.
+  while sleep 1 && lost=$(lost_units) && [ -n "$lost" ]; do
+    # shellcheck disable=SC2086
+    systemctl is-active $lost | grep -qvxE 'failed|inactive' &&
+      [ "$(seconds_since_boot)" -lt $((restored + crash_seconds)) ] || break
+  done
+  for unit in $lost; do unit_log "$unit"; done | head -n 14 >>"$lock/said"
+}
+
+lost_units() {
+  active=$(wanted_units | cut -d ' ' -f 1 | tr '\n' ' ')
+  crashing=$(unwell_units | while read -r state unit up; do
+    [ "$state" = restarted ] && [ "$up" -lt "$steady_seconds" ] &&
+      crashed_within "$unit" "$steady_seconds" && printf ' %s' "$unit"
+  done)
+  while read -r unit; do
+    contains "$active" "$unit" && ! contains "$crashing" "$unit" || printf ' %s' "$unit"
+  done <"$lock/active"
 }
 
 # Whether a unit has the same definition in both systems.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
-use nico_api::nixos_configuration::RebootPolicy;
+use nico_api::nixos_configuration::{RebootPolicy, Step};
 use nico_api::reason::BlockerReason;
 use nico_drain::Remaining;
 
@@ -19,6 +19,9 @@ use super::{Stage, health};
 
 /// Extra time for a machine that may be rebooted: server hardware can spend minutes on its memory test.
 const BOOT: Duration = Duration::from_secs(900);
+
+/// Extra time for an activation that hangs: the host stops it, rolls back, and reports what it waited for.
+const HOST_ROLLBACK: Duration = Duration::from_secs(60);
 
 /// The failure of this rollout on a machine, if there is one.
 pub(super) fn of(input: &RolloutInput<'_>, node: &RolloutNode<'_>) -> Option<Failure> {
@@ -44,7 +47,15 @@ fn of_change(
         RebootPolicy::Never => Duration::ZERO,
     };
     let limit = Duration::from(input.strategy.node_ready_timeout) + boot;
-    if !has_elapsed(since, limit, input.now) {
+    let is_activating = machine
+        .progress()
+        .is_some_and(|it| it.step == Some(Step::Activate));
+    let grace = if is_activating {
+        HOST_ROLLBACK
+    } else {
+        Duration::ZERO
+    };
+    if !has_elapsed(since, limit + grace, input.now) {
         return None;
     }
     // The health of a worker cannot be checked without the API server, and a rollback could undo its fix.

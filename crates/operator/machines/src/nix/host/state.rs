@@ -3,6 +3,8 @@
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::ActivationAction;
 
+const SCRIPT_FAILED: &str = "part of the activation script failed";
+
 /// The state of a host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HostState {
@@ -56,6 +58,10 @@ pub struct Record {
     pub failing: Vec<String>,
     /// Units that have failed since the activation.
     pub broken: Vec<String>,
+    /// Units that were active before the activation, and did not come back with the rollback.
+    pub lost: Vec<String>,
+    /// Whether a part of the activation script failed.
+    pub has_script_failed: bool,
     /// Whether the failed system was kept because the host is an etcd member.
     pub is_kept_for_etcd: bool,
     /// The output of the activation up to the failure.
@@ -89,6 +95,8 @@ pub enum Cause {
     /// The running system cannot switch to the new one without a reboot, and deferring the
     /// activation to the next boot was not allowed.
     Refused,
+    /// A pre-switch check refuses the system even for the next boot.
+    Check,
     /// The system profile could not be set.
     Profile,
     /// The boot entry could not be created.
@@ -108,6 +116,7 @@ impl Cause {
             "switch" => Self::Switch,
             "units" => Self::Units,
             "refused" => Self::Refused,
+            "check" => Self::Check,
             "profile" => Self::Profile,
             "boot" => Self::Boot,
             "record" => Self::Record,
@@ -130,9 +139,13 @@ impl Record {
                  activation"
                     .to_owned()
             }
-            Some(Cause::Switch) if status == 124 || status == 137 => {
-                "switch-to-configuration timed out".to_owned()
-            }
+            Some(Cause::Switch) if status == 124 || status == 137 => match self.broken.as_slice() {
+                [] => "switch-to-configuration timed out".to_owned(),
+                units => format!(
+                    "switch-to-configuration timed out while it waited for {}",
+                    units.join(", ")
+                ),
+            },
             Some(Cause::Switch) => format!("switch-to-configuration exited with code {status}"),
             Some(Cause::Units) => format!(
                 "units failed after the activation: {} (switch-to-configuration exited with \
@@ -141,6 +154,9 @@ impl Record {
             ),
             Some(Cause::Refused) => {
                 "the running system cannot switch to the new system without a reboot".to_owned()
+            }
+            Some(Cause::Check) => {
+                "a pre-switch check (system.preSwitchChecks) refuses the system".to_owned()
             }
             Some(Cause::Profile) => {
                 format!("cannot set the system profile (nix-env exited with code {status})")
@@ -156,7 +172,15 @@ impl Record {
             }
             None => "the host did not report a cause".to_owned(),
         };
-        self.with_output(cause)
+        let script = self.has_script_failed.then(|| SCRIPT_FAILED.to_owned());
+        let lost = (!self.lost.is_empty()).then(|| {
+            format!(
+                "units did not come back with the rollback: {}",
+                self.lost.join(", ")
+            )
+        });
+        let parts: Vec<String> = [cause].into_iter().chain(script).chain(lost).collect();
+        self.with_output(parts.join("; "))
     }
 
     /// Describes an activation that failed and was not rolled back.
@@ -189,8 +213,8 @@ impl Record {
             "the running system cannot switch to this configuration, so it takes effect at the \
              next reboot"
                 .to_owned()
-        } else if status == 2 {
-            "part of the activation script failed".to_owned()
+        } else if status == 2 || self.has_script_failed {
+            SCRIPT_FAILED.to_owned()
         } else if failing.is_empty() {
             format!(
                 "switch-to-configuration exited with code {status}, but no system unit has failed"
@@ -256,6 +280,8 @@ pub(super) fn read(stdout: &str) -> HostState {
                 is_deferred: fact("record.deferred").is_some(),
                 failing: split_words(fact("record.failing")),
                 broken: split_words(fact("record.broken")),
+                lost: split_words(fact("record.lost")),
+                has_script_failed: fact("record.script").is_some(),
                 is_kept_for_etcd: fact("record.stays") == Some("etcd"),
                 output: output.collect::<Vec<_>>().join("\n"),
             })
