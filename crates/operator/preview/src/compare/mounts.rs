@@ -64,12 +64,17 @@ fn parse(fstab: &str) -> BTreeMap<String, Entry<'_>> {
         let (device, directory, kind) = (fields.next()?, fields.next()?, fields.next()?);
         let name = match kind {
             "swap" => format!("{}.swap", escape(device)),
-            _ => format!("{}.mount", escape(directory)),
+            _ => unit_of(directory),
         };
         let (source, options) = ((device, kind), fields.next().unwrap_or_default());
         Some((name, Entry { source, options }))
     });
     entries.collect()
+}
+
+/// Returns the name of the unit that mounts a directory.
+pub(super) fn unit_of(directory: &str) -> String {
+    format!("{}.mount", escape(directory))
 }
 
 /// Converts a path in `fstab` to a unit name, as `systemd-escape --path` does.

@@ -70,6 +70,14 @@ fn the_kind_of_a_unit_and_its_dependencies_select_its_action() {
     for (units, expected) in [
         ("a.service [Service] ExecStart=V", "Restart? a.service"),
         ("a.service [Service] ExecStart=V Type=oneshot", ""),
+        (
+            "a.service+ [Service] ExecStart=1 Type=oneshot|b.path+ [Path] PathExists=V",
+            "Start a.service",
+        ),
+        (
+            "var-lib-my\\x2ddb.mount+ [Mount] What=V|a.service+ [Unit] RequiresMountsFor=/var/lib/my-db/data",
+            "Restart a.service, Restart var-lib-my\\x2ddb.mount",
+        ),
         ("a.timer+ [Timer] OnCalendar=V", "Restart a.timer"),
         ("a.socket+ [Socket] ListenStream=V", "Skip a.socket"),
         ("a.path+ [Path] PathExists=V|a.slice+ [Slice] X=V", ""),
@@ -116,6 +124,11 @@ fn units_are_started_and_stopped_when_they_are_added_and_removed() {
         ("a.service+", "a.service", ""),
         ("a.service+|b.timer", "", "Stop a.service, Stop? b.timer"),
         ("a.service+", "a.service-", "Stop a.service"),
+        (
+            "a@.service [Service] ExecStart=1|a@x.service+ [Service] Nice=1",
+            "a@.service [Service] ExecStart=1",
+            "Stop a@x.service",
+        ),
         ("a.timer+ [Unit] X-StopOnRemoval=no", "", "Skip a.timer"),
         (
             "systemd-journald.service [Service] Nice=1",
@@ -126,6 +139,13 @@ fn units_are_started_and_stopped_when_they_are_added_and_removed() {
         let found = actions(&system(old), &system(new));
         assert_eq!(found, expected, "{old} -> {new}");
     }
+}
+
+#[test]
+fn a_changed_socket_gets_a_warning() {
+    let [old, new] = [1, 2].map(|port| system(&format!("a.socket+ [Socket] ListenStream={port}")));
+    let why = &systems(&old, &new, Host::default()).units[0].why;
+    assert!(why.ends_with("may not work until you restart it"), "{why}");
 }
 
 #[test]

@@ -74,6 +74,13 @@ impl<'a> UnitSet<'a> {
         Some(set)
     }
 
+    /// Whether a target that the boot starts wants the unit directly.
+    pub(super) fn is_wanted_by_target(&self, name: &str) -> bool {
+        let unit = self.units.get(name).into_iter();
+        let mut users = unit.flat_map(|it| it.wanted_by.iter().chain(&it.required_by));
+        users.any(|it| it.ends_with(".target") && self.started.contains(it))
+    }
+
     fn is_masked(&self, name: &str) -> bool {
         self.units.get(name).is_some_and(|unit| !unit.enable)
     }

@@ -5,6 +5,7 @@
 //! want, and systemd passes a stop on to dependent units. Both are included here.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use super::mounts;
 use super::unit_file::UnitFile;
@@ -66,7 +67,11 @@ impl Switch<'_> {
             return;
         };
         let state = self.old.state(name, &old);
-        let Some(new) = new else {
+        // An instance whose drop-in is gone counts as removed, and only a unit that wants it starts it again.
+        let has_lost_drop_in = name.contains('@')
+            && self.old.units.contains_key(name)
+            && !self.new.units.contains_key(name);
+        let Some(new) = new.filter(|_| is_wanted || !has_lost_drop_in) else {
             if state != State::Inactive {
                 match old.flag("Unit", "X-StopOnRemoval") {
                     Some(false) => self.record(name, Skip, state, "removed".to_owned()),
@@ -85,6 +90,14 @@ impl Switch<'_> {
             return;
         }
         let Some(difference) = old.difference(&new) else {
+            if new.is_transient() && !new.has_conditions() && self.new.is_wanted_by_target(name) {
+                self.record(
+                    name,
+                    Start,
+                    state,
+                    "unchanged; runs at every activation".to_owned(),
+                );
+            }
             return;
         };
         let action = match state {
@@ -96,6 +109,10 @@ impl Switch<'_> {
             Some(Stop) => {
                 let why = format!("{}; its socket starts it again", difference.why);
                 self.record(name, Stop, state, why);
+            }
+            Some(Skip) if name.ends_with(".socket") => {
+                let why = format!("{}; may not work until you restart it", difference.why);
+                self.record(name, Skip, state, why);
             }
             Some(action) => self.record(name, action, state, difference.why),
             None => {}
@@ -157,7 +174,15 @@ impl Switch<'_> {
         let mut needs = BTreeMap::new();
         for name in &self.old.started {
             let file = self.old.file(name).unwrap_or_default();
-            let needed = file.names("Unit", &["Requires", "BindsTo", "PartOf"]);
+            let mut needed = file.names("Unit", &["Requires", "BindsTo", "PartOf"]);
+            for path in file.names("Unit", &["RequiresMountsFor"]) {
+                needed.extend(
+                    Path::new(&path)
+                        .ancestors()
+                        .filter_map(Path::to_str)
+                        .map(mounts::unit_of),
+                );
+            }
             needs.insert(name.clone(), (needed, self.old.state(name, &file)));
         }
         while let Some(cause) = queue.pop() {
