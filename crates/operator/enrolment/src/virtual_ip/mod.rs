@@ -60,17 +60,21 @@ impl<'a> ControlPlane<'a> {
             }
         });
         let hosts = hosts.buffered(CONCURRENCY).collect().await;
-        let endpoints = manifests.iter().filter_map(|it| {
-            let host = it.data["spec"]["controlPlaneEndpoint"]["host"].as_str()?;
-            let name = it.name_any();
-            (name != cluster.name_any()).then(|| (host, format!("cluster {name}")))
-        });
+        let endpoints = |only_virtual: bool| {
+            manifests.iter().filter_map(move |it| {
+                let (endpoint, name) = (&it.data["spec"]["controlPlaneEndpoint"], it.name_any());
+                let host = endpoint["host"].as_str()?;
+                let counts =
+                    name != cluster.name_any() && (!only_virtual || endpoint["virtualIP"] == true);
+                counts.then(|| (host, format!("cluster {name}")))
+            })
+        };
         let addresses = machines
             .iter()
             .filter_map(|it| Some((it.spec.address()?, it.name_any())));
         Self {
             fleet,
-            hosts: Hosts::new(hosts, addresses.chain(endpoints)),
+            hosts: Hosts::new(hosts, addresses.chain(endpoints(false))).beside(endpoints(true)),
         }
     }
 

@@ -99,6 +99,25 @@ fn an_address_that_cannot_work_fails_without_a_probe() {
 }
 
 #[test]
+fn two_clusters_in_one_subnet_need_different_router_ids() {
+    for (address, other, first, fails) in [
+        ("fd00::10", "fd00::1:10", "", true),
+        ("fd00::10", "fd00::10f", "", true),
+        ("fd00::10", "fd00::1:10", "member holds", false),
+        ("fd00::10", "fd00::1:9", "", false),
+        ("10.0.0.10", "10.0.1.10", "", false),
+    ] {
+        let hosts = hosts(&[first, ""]).beside([(other, "cluster b".to_owned())].into_iter());
+        let (findings, _) = hosts.judge(address.parse().unwrap());
+        assert_eq!(
+            matches(&findings[0], "Failed router ID 16"),
+            fails,
+            "{other}: {findings:?}"
+        );
+    }
+}
+
+#[test]
 fn an_address_is_probed_unless_a_control_plane_node_holds_it() {
     const INSIDE: &str = "Passed is in the subnet";
     const UNKNOWN: &str = "Warning in the subnet of cp-11: timed out";

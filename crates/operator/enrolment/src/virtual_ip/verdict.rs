@@ -26,6 +26,17 @@ pub(super) struct Hosts {
     hosts: Vec<Host>,
     /// Addresses with the name of their machine or cluster, which may not be running.
     reserved: Vec<(IpAddr, String)>,
+    /// The virtual IPs of the other clusters, with the name of each.
+    routers: Vec<(IpAddr, String)>,
+}
+
+/// The VRRP router ID that `modules/virtual-ip/keepalived.sh` derives from an address.
+fn router_id(address: IpAddr) -> u32 {
+    let number = match address {
+        IpAddr::V4(address) => u32::from(address.octets()[3]),
+        IpAddr::V6(address) => u32::from(address.segments()[7]),
+    };
+    (number + 254) % 255 + 1
 }
 
 impl Hosts {
@@ -41,7 +52,35 @@ impl Hosts {
             let own = host.network.iter().flat_map(|it| &it.own);
             reserved.extend(own.map(|it| (*it, host.machine.name_any())));
         }
-        Self { hosts, reserved }
+        Self {
+            hosts,
+            reserved,
+            routers: vec![],
+        }
+    }
+
+    /// Adds the virtual IPs of other clusters.
+    pub(super) fn beside<'a>(mut self, clusters: impl Iterator<Item = (&'a str, String)>) -> Self {
+        self.routers = Vec::from_iter(
+            clusters.filter_map(|(address, name)| Some((address.parse().ok()?, printable(&name)))),
+        );
+        self
+    }
+
+    /// Returns the problem if another cluster in the subnet takes part in the same election. A cluster that holds
+    /// its address all the same has its own `ROUTER_ID`.
+    fn shared_election(&self, address: IpAddr) -> Option<String> {
+        let subnets = Vec::from_iter(self.reachable().filter_map(|(_, it)| it.subnet_of(address)));
+        let id = router_id(address);
+        let mut routers = self.routers.iter().filter(|(it, _)| router_id(*it) == id);
+        let (other, name) =
+            routers.find(|(other, _)| subnets.iter().any(|it| it.contains(other)))?;
+        self.holders(address).is_none().then(|| {
+            format!(
+                "has the VRRP router ID {id}, like {other} of {name}, so only one of the two would be held; choose an \
+                 address that ends in another number"
+            )
+        })
     }
 
     /// Returns the desired control plane nodes that could be asked.
@@ -60,7 +99,10 @@ impl Hosts {
     /// Returns the findings that follow from the networks of the hosts. If these do not tell whether the address is
     /// free, also returns the machine that should ask its neighbors.
     pub(super) fn judge(&self, address: IpAddr) -> (Vec<Finding>, Option<&Machine>) {
-        if let Some(problem) = self.problem(address) {
+        if let Some(problem) = self
+            .problem(address)
+            .or_else(|| self.shared_election(address))
+        {
             let failure = Finding::Failed(format!("virtual IP {address} {problem}"));
             return (vec![failure], None);
         }
