@@ -20,6 +20,8 @@ const SURVEY: &str = r#"echo "running=$(readlink -e /run/current-system)"
 version=$(readlink -e /nix/var/nix/profiles/system/nixos-version)
 echo "boots=${version%/*}"
 echo "keys=$(ls -A /run/keys 2>/dev/null | paste -sd ' ' -)"
+key=$(sed -n 's/^[^ ]* \([^ ]*\) nico$/\1/p' ~root/.ssh/authorized_keys 2>/dev/null | tail -n 1)
+[ -z "$key" ] || grep -qsF "$key" /etc/ssh/authorized_keys.d/root || echo undeclared=yes
 "#;
 
 /// Unless the cluster has a token for agents, `agent-token` is a link to the server's token.
@@ -42,6 +44,8 @@ pub(super) struct Host {
     pub(super) boots: String,
     /// The files in `/run/keys`, where colmena uploads its keys by default.
     pub(super) keys: String,
+    /// Whether NICO's SSH key is only in the file to which `nico machines add` has written it.
+    pub(super) has_undeclared_key: bool,
 }
 
 /// What NICO does about the cluster's join token.
@@ -72,6 +76,7 @@ pub(super) async fn survey(
             running,
             boots: text("boots"),
             keys: text("keys"),
+            has_undeclared_key: value(&output, "undeclared").is_some(),
         })
     });
     hosts.buffered(CONCURRENCY).try_collect().await

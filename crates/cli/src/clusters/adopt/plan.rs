@@ -10,7 +10,8 @@ use super::hosts::{Host, Token};
 
 const UPDATES: &str = "The machines marked UPDATE are drained and activated in an ordinary rollout, which may restart \
     Kubernetes. NICO does not know their previous commit, so if one fails its health check, the rollout stops without \
-    rolling it back. To adopt without any change, deploy this commit with your current tool first.";
+    rolling it back. To adopt without any change, deploy this commit with `nixos-rebuild switch --flake` first. \
+    The systems of colmena can differ from the flake's `nixosConfigurations`.";
 
 pub(super) fn lines(
     cluster: &KubernetesCluster,
@@ -74,6 +75,19 @@ pub(super) fn lines(
             host.name, host.keys
         )
     }));
+    let undeclared = Vec::from_iter(
+        hosts
+            .iter()
+            .filter(|it| it.has_undeclared_key)
+            .map(|it| &*it.name),
+    );
+    if !undeclared.is_empty() {
+        lines.push(format!(
+            "Warning: NICO's SSH key is not declared on {}. A host that does not keep /root locks NICO out at its next reboot. \
+             Add the output of `nico machines key` to users.users.root.openssh.authorizedKeys.keys.",
+            undeclared.join(", ")
+        ));
+    }
     lines.push(
         "From then on, NICO deploys every push, and reverts what other tools deploy.".to_owned(),
     );
@@ -96,6 +110,7 @@ mod tests {
             ("new", "old", "", "boot default\n\nNothing is drained"),
             ("old", "new", "", "UPDATE\n      from old\n      to   new"),
             ("new", "new", "k3s-token", "/run/keys (k3s-token)"),
+            ("new", "new", "k3s-token", "key is not declared on a."),
         ] {
             let host = Host {
                 name: "a".to_owned(),
@@ -103,6 +118,7 @@ mod tests {
                 running: running.to_owned(),
                 boots: boots.to_owned(),
                 keys: keys.to_owned(),
+                has_undeclared_key: !keys.is_empty(),
             };
             let token = Token::Read("password".to_owned());
             let text =
