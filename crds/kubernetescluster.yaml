@@ -393,6 +393,14 @@ spec:
                         pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
                         type: string
                     type: object
+                  exemptFromHealthCheck:
+                    description: |-
+                      Components that the health check does not compare: a DaemonSet or static Pod as `NAMESPACE/NAME`, a
+                      systemd unit such as `backup.service`, or the tests `pod-start`, `pod-network` and `kubelet-api`. A
+                      final `*` matches any text.
+                    items:
+                      type: string
+                    type: array
                   maxUnavailableWorkers:
                     default: 1
                     description: |-
@@ -477,6 +485,12 @@ spec:
                 items:
                   description: Status of the API server on one control plane node.
                   properties:
+                    componentProblem:
+                      description: |-
+                        Problem of the node's controller manager or scheduler, or the reason why the node could not
+                        hold the virtual IP. Checked only while the API server is ready.
+                      nullable: true
+                      type: string
                     machine:
                       description: Name of the control plane Machine.
                       type: string

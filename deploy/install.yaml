@@ -409,6 +409,14 @@ spec:
                         pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
                         type: string
                     type: object
+                  exemptFromHealthCheck:
+                    description: |-
+                      Components that the health check does not compare: a DaemonSet or static Pod as `NAMESPACE/NAME`, a
+                      systemd unit such as `backup.service`, or the tests `pod-start`, `pod-network` and `kubelet-api`. A
+                      final `*` matches any text.
+                    items:
+                      type: string
+                    type: array
                   maxUnavailableWorkers:
                     default: 1
                     description: |-
@@ -493,6 +501,12 @@ spec:
                 items:
                   description: Status of the API server on one control plane node.
                   properties:
+                    componentProblem:
+                      description: |-
+                        Problem of the node's controller manager or scheduler, or the reason why the node could not
+                        hold the virtual IP. Checked only while the API server is ready.
+                      nullable: true
+                      type: string
                     machine:
                       description: Name of the control plane Machine.
                       type: string
@@ -1510,6 +1524,12 @@ spec:
                       it rolls back.
                     pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
                     type: string
+                  minHealthyTime:
+                    description: |-
+                      Time for which the host watches the services that the activation starts. One that crashes
+                      within this time, and does not recover, fails the activation. The default is 10 seconds.
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                    type: string
                   reboot:
                     description: |-
                       Reboot policy. `Never` only reports the need for a reboot in `status.rebootRequired`.
@@ -1762,8 +1782,8 @@ spec:
                 type: string
               failedUnits:
                 description: |-
-                  systemd units that were failing both before and after the activation. They did not cause a
-                  rollback, because the new configuration did not break them.
+                  systemd units that were failing both before and after the activation, and so caused no
+                  rollback. After a rollback, also the units that did not come back.
                 items:
                   type: string
                 type: array

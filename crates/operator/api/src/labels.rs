@@ -60,6 +60,9 @@ pub const ACTIVATION_TIMEOUT: &str = "nico.homystack.com/activation-timeout";
 /// An operation that is restored from a backup gets a new UID that no longer matches, and is not run.
 pub const ORIGINAL_UID: &str = "nio.homystack.com/original-uid";
 
+/// Label on the Pods with which the health check tests that a node of a workload cluster can start one.
+pub const TEST_POD: &str = "nico.homystack.com/test-pod";
+
 /// Annotation on a Node of a workload cluster: the time at which NICO started to drain it (RFC
 /// 3339).
 pub const DRAINING_SINCE: &str = "nico.homystack.com/draining-since";

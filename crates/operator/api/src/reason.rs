@@ -177,6 +177,7 @@ reasons! {
         NodesReady = "Every Node is Ready.",
         NodesNotReady = "A Node is missing or not Ready.",
         ClusterUnreachable = "The API server of the workload cluster is unreachable.",
+        ControlPlaneDegraded = "The controller manager or the scheduler on a control plane node does not work, or the node could not hold the virtual IP.",
         ApiServerNotReady = "The API server on a control plane node is not ready, although its Node is Ready or it needs no Node.",
         EtcdMembersHealthy = "Every etcd member votes and is healthy.",
         EtcdDegraded = "etcd has a quorum, but a member is unhealthy, has an alarm, or is still a learner.",

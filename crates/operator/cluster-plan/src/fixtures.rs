@@ -166,6 +166,7 @@ impl World {
                 inspections: BTreeMap::new(),
                 just_failed: std::collections::BTreeSet::new(),
                 worker_inspections: BTreeMap::new(),
+                examinations: BTreeMap::new(),
                 operations: vec![],
             },
         }

@@ -2,6 +2,7 @@
 //!
 //! This module only defines data: the cluster controller fills it in, and [`crate::plan`] reads it.
 
+pub mod components;
 mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -71,12 +72,15 @@ pub struct Observed {
     /// The state of Kubernetes on each [inspected host](crate::plan::queries::hosts_to_inspect),
     /// or the SSH error.
     pub inspections: BTreeMap<MachineName, Result<Inspection, String>>,
-    /// The inspected hosts whose API server began to fail so recently that it may only be slow or
+    /// The inspected hosts whose control plane began to fail so recently that it may only be slow or
     /// restarting.
     pub just_failed: BTreeSet<MachineName>,
     /// The state of Kubernetes on each [inspected worker](crate::plan::queries::workers_to_inspect)
     /// that responded.
     pub worker_inspections: BTreeMap<MachineName, Inspection>,
+    /// The components of the machines that are [being checked](crate::plan::queries::machines_to_examine), or
+    /// [about to be updated](crate::plan::Plan::to_examine).
+    pub examinations: BTreeMap<MachineName, components::Examination>,
     /// The MachineOperations of the namespace, oldest first.
     pub operations: Vec<MachineOperation>,
 }

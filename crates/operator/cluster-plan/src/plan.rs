@@ -30,6 +30,7 @@ pub mod adoption;
 pub mod annotations;
 mod assessment;
 mod attempt;
+pub mod baseline;
 pub mod cluster_init;
 pub mod configuration;
 pub mod deletion;
@@ -73,6 +74,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::KubernetesClusterStatus;
 use nico_api::labels;
+use nico_api::names::MachineName;
 
 use crate::action::Action;
 use crate::observed::Observed;
@@ -90,6 +92,9 @@ pub struct Plan {
     pub actions: Vec<Action>,
     /// The current status, before the actions are executed.
     pub status: KubernetesClusterStatus,
+    /// The serving machines that this plan activates. The controller reads their components, which become the
+    /// baseline of the health check, and plans again.
+    pub to_examine: Vec<MachineName>,
     /// The delay until the next reconcile, unless a watch event triggers one earlier.
     pub requeue_after: Duration,
 }
@@ -137,6 +142,7 @@ pub fn plan(observed: &Observed, intervals: &Intervals, now: Timestamp) -> Plan 
                 true => deletion.actions,
                 false => vec![],
             },
+            to_examine: vec![],
             requeue_after: intervals.unready,
         };
     }
@@ -147,9 +153,24 @@ pub fn plan(observed: &Observed, intervals: &Intervals, now: Timestamp) -> Plan 
     actions.extend(actions::of(&inventory, &assessment, now));
     Plan {
         actions,
+        to_examine: to_examine(&assessment),
         requeue_after: requeue_after(observed, &assessment, &status, intervals, now),
         status,
     }
+}
+
+fn to_examine(assessment: &Assessment) -> Vec<MachineName> {
+    let is_activated = |name: &MachineName| {
+        assessment.rollout.moves.iter().any(|(machine, step)| {
+            matches!(step, rollout::Move::Activate(check, _) if machine == name && !check.has_passed())
+        })
+    };
+    let members = assessment.members.iter();
+    let serving = members.filter(|it| it.is_comparable());
+    serving
+        .map(|it| it.machine.clone())
+        .filter(is_activated)
+        .collect()
 }
 
 fn has_finalizer(observed: &Observed) -> bool {

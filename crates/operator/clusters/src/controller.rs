@@ -22,6 +22,7 @@ use nico_runtime::unreadable::Unreadable;
 use nico_ssh::Access;
 use tokio::sync::OnceCell;
 
+use crate::examinations::Examinations;
 use crate::inspections::Inspections;
 use crate::kubeconfig::{Hosts, SshHosts};
 use crate::metrics::Metrics;
@@ -114,6 +115,7 @@ pub async fn run_with(
                 clusters: clusters.clone(),
                 hosts: Some(hosts),
                 inspections: Inspections::default(),
+                examinations: Examinations::default(),
                 workloads: Workloads::default(),
                 kubeconfig_interval: settings.kubeconfig_interval,
             },

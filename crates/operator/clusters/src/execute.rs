@@ -50,6 +50,14 @@ pub enum ExecuteError {
     /// Too much time has passed since the disruption check.
     #[error("the permit has expired; repeating the disruption check")]
     PermitExpired,
+    /// An admission policy or webhook has refused an eviction, or has failed.
+    #[error("the eviction was refused: {message}")]
+    EvictionRefused {
+        /// The Pod's uid.
+        uid: String,
+        /// The message of the API server.
+        message: String,
+    },
     /// There is no client for the workload cluster yet.
     #[error("cannot reach the workload cluster without its kubeconfig")]
     NoWorkloadClient,
@@ -72,7 +80,7 @@ impl Categorized for ExecuteError {
             Self::ClaimLost { .. } | Self::SecretChanged { .. } | Self::PermitExpired => {
                 Category::Conflict
             }
-            Self::NoWorkloadClient => Category::Waiting,
+            Self::NoWorkloadClient | Self::EvictionRefused { .. } => Category::Waiting,
             Self::NameTaken { .. } => Category::InvalidInput,
         }
     }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use k8s_openapi::jiff::Timestamp;
 use nico_api::Machine;
 use nico_api::names::MachineName;
-use nico_distribution::{ApiServer, Inspection, script};
+use nico_distribution::{Inspection, script};
 use nico_runtime::causes::chain;
 
 use crate::kubeconfig::{Hosts, Script};
@@ -19,7 +19,7 @@ use crate::plan::{queries, readiness};
 /// Time for which an error is cached. Each attempt on a powered-off host costs a full timeout.
 const MAX_ERROR_AGE: Duration = Duration::from_secs(15);
 
-/// Time for which an API server must keep failing before its machine is treated as needing repair.
+/// Time for which a part of the control plane must keep failing before its machine is treated as needing repair.
 const FAILURE_THRESHOLD: Duration = Duration::from_secs(30);
 
 /// Time for which the inspection of a worker is reused. A cluster may have hundreds of workers.
@@ -64,7 +64,7 @@ struct Entry {
     inspected_at: Option<Instant>,
     /// The machine's progress in the last snapshot.
     progress: Progress,
-    /// When an inspection first found the API server not ready. Any other result resets it to `None`.
+    /// When an inspection first found the control plane failing. Any other result resets it to `None`.
     failing_since: Option<Instant>,
 }
 
@@ -82,7 +82,7 @@ impl Entry {
         let now = Instant::now();
         let is_failing = outcome
             .as_ref()
-            .is_ok_and(|it| matches!(it.api_server, ApiServer::NotReady(_)));
+            .is_ok_and(Inspection::has_failing_control_plane);
         let since = previous.and_then(|previous| previous.failing_since);
         Self {
             outcome,

@@ -15,8 +15,10 @@
 //! - [`source`]: resolves Git references; [`secrets`]: reads the Secrets that machines use
 //! - [`kubeconfig`]: retrieves the kubeconfig; [`workload`]: queries the workload cluster
 //! - [`inspections`]: checks the API server and etcd on each control plane node
+//! - [`examinations`]: reads the Pods and units of the nodes that are being updated
 
 pub mod controller;
+pub mod examinations;
 pub mod execute;
 pub mod inspections;
 pub mod kubeconfig;

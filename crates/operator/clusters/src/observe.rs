@@ -21,19 +21,22 @@ use kube::api::ListParams;
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::Store;
 use kube::{Api, Client, Resource, ResourceExt};
+use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason;
 use nico_api::{KubernetesCluster, Machine, MachineOperation};
 use nico_cluster_plan::secrets::Secrets;
 use nico_distribution::Distribution;
 use nico_runtime::category::{Categorized, Category};
 
+use crate::examinations::{self, Examinations};
 use crate::inspections::Inspections;
 use crate::kubeconfig::Hosts;
 use crate::naming;
+use crate::observed::components::Examination;
 use crate::observed::{KubeconfigState, Observed, Problem, Source, Workload, claimant_uid};
 use crate::ownership::{self, Ownership};
 use crate::plan::configuration::{BOOTSTRAP_TOKEN, uses_bootstrap_token};
-use crate::plan::queries;
+use crate::plan::queries::{self, Subject};
 use crate::source::Sources;
 use crate::triggers::GuardedConfiguration;
 use crate::workload::{Detail, Query, Workloads};
@@ -58,6 +61,8 @@ pub struct Observer {
     pub hosts: Option<Arc<dyn Hosts>>,
     /// The latest inspections of control plane nodes.
     pub inspections: Inspections,
+    /// The examinations of the nodes that are being updated.
+    pub examinations: Examinations,
     /// Clients for the workload clusters.
     pub workloads: Workloads,
     /// Interval at which a working kubeconfig is compared with the one on its machine.
@@ -175,6 +180,7 @@ impl Observer {
             inspections: BTreeMap::new(),
             just_failed: BTreeSet::new(),
             worker_inspections: BTreeMap::new(),
+            examinations: BTreeMap::new(),
             operations: self.operations(namespace).await?,
             deleted_clusters,
             cluster,
@@ -198,6 +204,9 @@ impl Observer {
                             .add_workers_to(&mut observed, hosts.as_ref(), now)
                             .await;
                     }
+                    queries::explain_outage(&mut observed);
+                    let subjects = queries::machines_to_examine(&observed);
+                    observed.examinations = self.examine(&observed, &subjects, false).await;
                     self.check_for_new_kubeconfig(&mut observed, now).await;
                 }
                 KubeconfigState::Missing(None) => {
@@ -208,6 +217,27 @@ impl Observer {
             }
         }
         Ok(Some(observed))
+    }
+
+    /// Reads the components of machines, unless the workload cluster is unreachable.
+    pub(crate) async fn examine(
+        &self,
+        observed: &Observed,
+        subjects: &[Subject],
+        is_baseline: bool,
+    ) -> BTreeMap<MachineName, Examination> {
+        let client = self.workloads.client(observed.uid()).await;
+        let (Workload::Reachable(_), Some(hosts), Some(client)) =
+            (&observed.workload, &self.hosts, &client)
+        else {
+            return BTreeMap::new();
+        };
+        let sources = examinations::Sources {
+            observed,
+            hosts: hosts.as_ref(),
+            workload_cluster: client,
+        };
+        self.examinations.run(sources, subjects, is_baseline).await
     }
 
     /// Lists the MachineOperations of the namespace, oldest first. The list is empty if their CRD

@@ -1,5 +1,6 @@
 //! One reconcile of one cluster: observe, plan, execute, and update the status.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use k8s_openapi::jiff::Timestamp;
@@ -16,6 +17,8 @@ use crate::execute::{ExecuteError, Executor};
 use crate::metrics::Metrics;
 use crate::observe::{ObserveError, Observer};
 use crate::observed::{KubeconfigState, Observed, Workload};
+use crate::plan::inventory::Inventory;
+use crate::plan::queries::Subject;
 use crate::plan::{self, Intervals, Plan};
 use crate::role::Role;
 use crate::transitions;
@@ -73,6 +76,7 @@ impl Reconciler {
         if executed.is_ok() && plan.actions.contains(&Action::RemoveFinalizer) {
             self.observer.workloads.forget(observed.uid());
             self.observer.inspections.forget(observed.uid());
+            self.observer.examinations.forget(observed.uid());
             self.metrics.forget(namespace, name);
             return Ok(None);
         }
@@ -84,21 +88,38 @@ impl Reconciler {
         Ok(Some(plan.requeue_after))
     }
 
-    /// Observes the cluster and computes a plan. If the plan changes a control plane node and is based on
+    /// Observes the cluster and computes a plan. A node is examined before the plan activates it. If the plan changes a control plane node and is based on
     /// inspections that were cached before `started`, the hosts are inspected again and the plan is
     /// recomputed. For any other plan, such as a decision to wait, cached inspections are sufficient.
     async fn plan(
         &self,
         namespace: &str,
         name: &str,
-        started: Instant,
+        mut started: Instant,
     ) -> Result<Option<(Observed, Plan, Timestamp)>, ObserveError> {
+        let mut baselines = BTreeMap::new();
         loop {
             let now = Timestamp::now();
-            let Some(observed) = self.observer.observe(namespace, name, now).await? else {
+            let Some(mut observed) = self.observer.observe(namespace, name, now).await? else {
                 return Ok(None);
             };
+            observed.examinations.extend(baselines.clone());
             let plan = plan::plan(&observed, &self.intervals, now);
+            let unseen = plan
+                .to_examine
+                .iter()
+                .filter(|it| !baselines.contains_key(*it));
+            let inventory = Inventory::of(&observed);
+            let subjects = Vec::from_iter(unseen.map(|it| Subject::of(&inventory, it)));
+            if !subjects.is_empty() {
+                let found = self.observer.examine(&observed, &subjects, true).await;
+                if !found.is_empty() {
+                    baselines.extend(found);
+                    // The tests on a node take seconds, in which the cluster may have changed.
+                    started = Instant::now();
+                    continue;
+                }
+            }
             let is_stale = plan.changes_control_plane(&observed)
                 && self.observer.inspections.expire(observed.uid(), started);
             if !is_stale {
@@ -117,7 +138,17 @@ impl Reconciler {
         let executor = Executor::new(&self.context.client, &observed.cluster, workload_cluster);
         for action in &plan.actions {
             tracing::debug!(namespace, cluster = name, ?action, "performing action");
-            executor.perform(action).await?;
+            match executor.perform(action).await {
+                // The other Pods are still evicted, and the next plan reports the refusal.
+                Err(ExecuteError::EvictionRefused { uid, message }) => {
+                    let workloads = &self.observer.workloads;
+                    workloads
+                        .record_refused_eviction(observed.uid(), uid, message)
+                        .await;
+                    continue;
+                }
+                result => result?,
+            }
             self.metrics.done(&namespace, &name, action);
             if let Some(event) = transitions::of_action(action) {
                 self.context.events.publish(&observed.cluster, event).await;

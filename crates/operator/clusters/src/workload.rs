@@ -8,7 +8,7 @@ mod etcd;
 pub(crate) mod k0s;
 mod view;
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -67,6 +67,7 @@ struct CachedCluster {
     contact: Option<Contact>,
     last_nodes: Option<Vec<Node>>,
     kubeconfig: Option<KubeconfigCheck>,
+    refused_evictions: BTreeMap<String, String>,
 }
 
 /// The most recent attempt to read a cluster's kubeconfig from its machines.
@@ -97,6 +98,11 @@ impl Workloads {
         match result {
             Ok(mut view) => {
                 view.recovered_at = contact.responded(now);
+                let mut refused = std::mem::take(&mut cached.refused_evictions);
+                refused
+                    .retain(|uid, _| view.draining.values().flatten().any(|pod| pod.uid == *uid));
+                view.refused_evictions.clone_from(&refused);
+                cached.refused_evictions = refused;
                 cached.last_nodes = Some(view.nodes.clone());
                 Workload::Reachable(view)
             }
@@ -136,6 +142,15 @@ impl Workloads {
     /// Records a kubeconfig check of the cluster with `uid`.
     pub async fn record_kubeconfig_check(&self, uid: &str, check: KubeconfigCheck) {
         self.cached(uid).lock().await.kubeconfig = Some(check);
+    }
+
+    /// Records that the API of the cluster with `uid` has refused to evict a Pod.
+    pub(crate) async fn record_refused_eviction(&self, uid: &str, pod: String, message: String) {
+        self.cached(uid)
+            .lock()
+            .await
+            .refused_evictions
+            .insert(pod, message);
     }
 
     /// Forgets the cluster with `uid`.

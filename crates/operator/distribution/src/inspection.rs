@@ -11,6 +11,11 @@ pub struct Inspection {
     pub distribution: Option<Distribution>,
     /// The host's own API server.
     pub api_server: ApiServer,
+    /// The reason why the controller manager or the scheduler does not work, or why the host could not hold
+    /// the virtual IP. Checked only if the API server is ready.
+    pub component_problem: Option<String>,
+    /// Whether the host has the virtual IP; `None` if it does not take part in the election.
+    pub holds_virtual_ip: Option<bool>,
     /// The host's own etcd member.
     pub etcd: LocalEtcd,
     /// The distribution's systemd service.
@@ -88,6 +93,11 @@ impl Inspection {
         self.distribution.is_none() && !self.has_hooks && self.etcd == LocalEtcd::NoData
     }
 
+    /// Whether the API server or another part of the control plane is known to fail.
+    pub fn has_failing_control_plane(&self) -> bool {
+        matches!(self.api_server, ApiServer::NotReady(_)) || self.component_problem.is_some()
+    }
+
     /// Parses the standard output of [`script::inspect`](crate::script::inspect). Other lines,
     /// such as a greeting of the login shell, are ignored.
     pub fn parse(output: &str) -> Result<Self, ParseError> {
@@ -102,6 +112,9 @@ impl Inspection {
                 "not-ready" => Some(ApiServer::NotReady(cause.to_owned())),
                 _ => None,
             })?,
+            component_problem: line(output, "control-plane", |_, cause| Some(cause.to_owned()))
+                .ok(),
+            holds_virtual_ip: line(output, "holds-virtual-ip", |word, _| Some(word == "yes")).ok(),
             service: line(output, "service", |state, _| match state {
                 "running" => Some(Service::Running),
                 "stopped" => Some(Service::Stopped),

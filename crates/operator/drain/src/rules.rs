@@ -1,5 +1,6 @@
 //! Decides which Pods of a Node are evicted now. Pure.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 /// A Pod that a drain has to move.
@@ -59,6 +60,23 @@ impl Remaining {
         remaining
     }
 
+    /// Reports the Pods whose last eviction the API has refused, by uid. They are evicted again, because an
+    /// operator that moves its Pods itself starts to do so at such a request.
+    #[must_use]
+    pub fn with_refusals(mut self, refusals: &BTreeMap<String, String>) -> Self {
+        for pod in &self.evict {
+            if let Some(message) = refusals.get(&pod.uid) {
+                self.is_blocked = true;
+                let refusal = format!(
+                    "{}/{} cannot be evicted: {message}",
+                    pod.namespace, pod.name
+                );
+                self.waiting.insert(0, refusal);
+            }
+        }
+        self
+    }
+
     /// Whether the Node is drained.
     pub fn is_empty(&self) -> bool {
         self.evict.is_empty() && self.waiting.is_empty()
@@ -85,7 +103,9 @@ impl fmt::Display for Remaining {
         let evicted = self
             .evict
             .iter()
-            .map(|pod| format!("{}/{} is being evicted", pod.namespace, pod.name));
+            .map(|pod| format!("{}/{} ", pod.namespace, pod.name))
+            .filter(|name| !self.waiting.iter().any(|it| it.starts_with(name)))
+            .map(|name| name + "is being evicted");
         let all: Vec<String> = self.waiting.iter().cloned().chain(evicted).collect();
         const SHOWN: usize = 5;
         formatter.write_str(&all[..all.len().min(SHOWN)].join("; "))?;

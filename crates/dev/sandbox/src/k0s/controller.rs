@@ -18,7 +18,7 @@ use super::{ADMIN_KUBECONFIG, K0sError, PKI, kubernetes_version, worker};
 use crate::k3s::certificates::{self, Authority, Kind, kubeconfig};
 use crate::k3s::etcd::{self, Etcd, Gateway, peer_url};
 use crate::k3s::kubelet::Registration;
-use crate::k3s::listener::Listener;
+use crate::k3s::listener::{Listener, serve_component_health};
 use crate::k3s::proxy::Api;
 use crate::k3s::{K3sError, address, api_server, internal, io, log, node_name, server};
 
@@ -163,6 +163,9 @@ async fn run_components(
     let bind = async |port| Listener::bind(port, &serving, &authority.certificate).await;
     let api_port = bind(API_PORT).await.map_err(internal)?;
     let join_port = bind(JOIN_PORT).await.map_err(internal)?;
+    serve_component_health(&serving, &authority.certificate)
+        .await
+        .map_err(internal)?;
     let controller = Controller {
         client: api.administrator.clone(),
         etcd: etcd.clone(),

@@ -1,4 +1,5 @@
-//! The heartbeat of a Node: what makes a host a Node of its cluster. It runs no Pods.
+//! The heartbeat of a Node: what makes a host a Node of its cluster. It runs no Pods, but reports a sandbox
+//! for NICO's test Pods.
 //!
 //! As a kubelet does, it registers the Node once when it starts: a Node that is deleted later does not
 //! come back before the next start.
@@ -8,16 +9,19 @@ use std::fs;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use futures::{StreamExt, TryStreamExt};
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::api::core::v1::{
-    Node, NodeAddress, NodeCondition, NodeSpec, NodeStatus, NodeSystemInfo,
+    Node, NodeAddress, NodeCondition, NodeSpec, NodeStatus, NodeSystemInfo, Pod,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta, Time};
 use k8s_openapi::jiff::Timestamp;
-use kube::Client;
-use kube::api::{Api, Patch, PatchParams};
+use kube::api::{Api, Patch, PatchParams, WatchEvent, WatchParams};
+use kube::{Client, ResourceExt};
+use nico_api::labels::TEST_POD;
 use nico_runtime::backoff::Backoff;
+use serde_json::json;
 use tokio::time::Instant;
 
 use super::balancer::Balancer;
@@ -103,8 +107,28 @@ impl Kubelet {
                     RETRY.delay(failures, rand::random())
                 }
             };
-            tokio::time::sleep(wait).await;
+            let pause = tokio::time::sleep(wait);
+            tokio::pin!(pause);
+            tokio::select! {
+                () = &mut pause => {}
+                _ = self.start_test_pods(servers.client()), if failures == 0 => pause.await,
+            }
         }
+    }
+
+    async fn start_test_pods(&self, client: &Client) -> Result<(), kube::Error> {
+        let pods = Api::<Pod>::namespaced(client.clone(), "kube-system");
+        let own = format!("spec.nodeName={}", self.name);
+        let own = WatchParams::default().labels(TEST_POD).fields(&own);
+        let mut events = pods.watch(&own, "0").await?.boxed();
+        while let Some(event) = events.try_next().await? {
+            if let WatchEvent::Added(pod) = event {
+                let started = Patch::Merge(json!({"status": {"podIP": "10.42.0.2"}}));
+                pods.patch_status(&pod.name_any(), &PatchParams::default(), &started)
+                    .await?;
+            }
+        }
+        Ok(())
     }
 
     async fn register(&self, client: &Client) -> Result<(), kube::Error> {

@@ -82,6 +82,19 @@ impl Listener {
     }
 }
 
+/// Answers the health checks of the controller manager and the scheduler, for as long as the process runs.
+pub(crate) async fn serve_component_health(
+    server: &Pair,
+    clients: &str,
+) -> Result<(), ListenError> {
+    for port in [10257, 10259] {
+        let listener = Listener::bind(port, server, clients).await?;
+        let health = axum::Router::new().route("/healthz", axum::routing::get("ok"));
+        tokio::spawn(axum::serve(listener, health).into_future());
+    }
+    Ok(())
+}
+
 impl axum::serve::Listener for Listener {
     type Io = TlsStream<TcpStream>;
     type Addr = Caller;

@@ -14,7 +14,7 @@ use super::certificates::{self, Authority, Kind, kubeconfig};
 use super::data::Data;
 use super::etcd::{self, End, Etcd, Gateway};
 use super::kubelet::Kubelet;
-use super::listener::Listener;
+use super::listener::{Listener, serve_component_health};
 use super::membership::Member;
 use super::options::Options;
 use super::program::{API_PORT, program};
@@ -84,6 +84,9 @@ async fn serve(
             Some((bind(port).await.map_err(internal)?, Some(api)))
         }
     };
+    serve_component_health(&serving, &clients.certificate)
+        .await
+        .map_err(internal)?;
     let supervisor = Arc::new(Supervisor {
         password: password.clone(),
         etcd: Gateway::local(&data.tls, &etcd::K3S).map_err(internal)?,

@@ -270,6 +270,11 @@ pub struct RolloutStrategy {
     #[serde(default = "default_min_healthy_time")]
     #[schemars(schema_with = "crate::schema::duration")]
     pub min_healthy_time: Duration,
+    /// Components that the health check does not compare: a DaemonSet or static Pod as `NAMESPACE/NAME`, a
+    /// systemd unit such as `backup.service`, or the tests `pod-start`, `pod-network` and `kubelet-api`. A
+    /// final `*` matches any text.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub exempt_from_health_check: Vec<String>,
     /// Action to take when the update of a node fails. `RollBackNode` rolls the node back to the
     /// previous revision. `Stop` leaves the node as it is. The rollout stops in both cases.
     #[serde(default)]
@@ -290,6 +295,7 @@ impl Default for RolloutStrategy {
             drain: Drain::default(),
             node_ready_timeout: default_node_ready_timeout(),
             min_healthy_time: default_min_healthy_time(),
+            exempt_from_health_check: vec![],
             on_failure: FailurePolicy::default(),
             reboot: RebootPolicy::default(),
         }

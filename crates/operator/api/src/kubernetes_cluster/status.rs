@@ -140,6 +140,10 @@ pub struct ApiServerStatus {
     /// Kubernetes version of the API server. Reported only for a machine without a Node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
+    /// Problem of the node's controller manager or scheduler, or the reason why the node could not
+    /// hold the virtual IP. Checked only while the API server is ready.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub component_problem: Option<String>,
     /// Explanation of why the API server is not ready.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,

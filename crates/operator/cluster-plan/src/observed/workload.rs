@@ -74,6 +74,8 @@ pub struct View {
     pub promoted_at: Option<Timestamp>,
     /// The Pods left to evict from each Node that is being drained, by Node name.
     pub draining: BTreeMap<String, Vec<DrainedPod>>,
+    /// The API's message for each Pod whose last eviction was refused, by the Pod's uid.
+    pub refused_evictions: BTreeMap<String, String>,
     /// The uids of the node password Secrets of k3s or RKE2, by Secret name.
     pub node_passwords: BTreeMap<String, String>,
     /// The time at which the cluster became reachable again after its state had been unknown.
@@ -138,6 +140,8 @@ pub struct Node {
     pub is_tainted: bool,
     /// The kubelet's version, such as `v1.31.4+k3s1`.
     pub kubelet_version: Option<String>,
+    /// Whether the kubelet reports a container runtime.
+    pub has_runtime: bool,
     /// The content of `/etc/machine-id`, which changes with each installation.
     pub machine_id: Option<String>,
     /// The kernel's boot ID, which changes with each boot.

@@ -47,6 +47,9 @@ fn strategy(strategy: &RolloutStrategy) -> Value {
     if strategy.reboot != RebootPolicy::Never {
         fields["reboot"] = json!(strategy.reboot);
     }
+    if !strategy.exempt_from_health_check.is_empty() {
+        fields["exemptFromHealthCheck"] = json!(strategy.exempt_from_health_check);
+    }
     fields
 }
 

@@ -17,7 +17,9 @@ pub(super) struct Evidence {
     pub(super) inspection: Option<Result<(), String>>,
     /// The host's own API server.
     pub(super) api_server: ApiServer,
-    /// Whether the API server began to fail so recently that it may only be slow or restarting.
+    /// The problem of the controller manager, the scheduler or the virtual IP.
+    pub(super) component_problem: Option<String>,
+    /// Whether the control plane began to fail so recently that it may only be slow or restarting.
     pub(super) has_just_failed: bool,
     /// The host's own etcd member.
     pub(super) etcd: LocalEtcd,
@@ -44,6 +46,7 @@ impl Evidence {
         Self {
             inspection: (view.inspection).map(|it| it.as_ref().map(drop).map_err(Clone::clone)),
             api_server: inventory.api_server(name),
+            component_problem: inventory.component_problem(name),
             has_just_failed: observed.just_failed.contains(name),
             etcd: (view.inspected()).map_or(LocalEtcd::Unknown, |it| it.etcd.clone()),
             service: (inventory.inspected(name)).map_or_else(Service::default, |it| it.service),
@@ -55,11 +58,11 @@ impl Evidence {
         }
     }
 
-    /// The reason why the inspection has failed or the API server is not ready; otherwise empty.
+    /// The reason why the inspection has failed or the control plane is not ready; otherwise empty.
     pub(super) fn problem(&self) -> String {
         match (&self.inspection, &self.api_server) {
             (_, ApiServer::NotReady(cause)) | (Some(Err(cause)), _) => cause.clone(),
-            _ => String::new(),
+            _ => self.component_problem.clone().unwrap_or_default(),
         }
     }
 }

@@ -25,11 +25,14 @@ pub(crate) enum Truth {
 /// The conclusions about one machine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Facts {
-    /// Whether the machine serves the cluster: its Node is Ready now, its API server does not fail, and it has
+    /// Whether the machine serves the cluster: its Node is Ready now, its control plane does not fail, and it has
     /// passed the health check of its last change.
     pub(crate) serves: Truth,
     /// Whether the host's own API server is ready. Unlike `serves`, this can be known during an outage.
     pub(crate) serves_api: Truth,
+    /// Whether the rest of the host's control plane works: the controller manager, the scheduler, and the
+    /// ability to hold the virtual IP.
+    pub(crate) runs_components: Truth,
     /// Whether etcd lists a voter or a learner for the machine.
     pub(crate) is_member: Truth,
     /// Whether etcd runs on the host, with or without a quorum.
@@ -56,8 +59,8 @@ pub(crate) enum Repair {
     LastSeenDown,
     /// A control plane without a Node cannot be inspected, and nothing else could show that it is down.
     NoAnswer,
-    /// The Node appears Ready, but the host's API server keeps failing.
-    FailedApiServer,
+    /// The Node appears Ready, but a part of the host's control plane keeps failing.
+    FailedControlPlane,
     /// The Node appears Ready, but has not passed the health check of its last change.
     UnverifiedChange,
 }
@@ -83,6 +86,11 @@ impl Facts {
                 ApiServer::Ready => Yes,
                 ApiServer::NotReady(_) => No,
                 ApiServer::Unknown => Unknown,
+            },
+            runs_components: match (&host.api_server, &host.component_problem) {
+                (ApiServer::Ready, None) => Yes,
+                (ApiServer::Ready, Some(_)) => No,
+                (ApiServer::NotReady(_) | ApiServer::Unknown, _) => Unknown,
             },
             responds: match host.inspection {
                 Some(Ok(())) => Yes,
@@ -125,7 +133,7 @@ impl Facts {
             Some(
                 Repair::LastSeenDown
                 | Repair::NoAnswer
-                | Repair::FailedApiServer
+                | Repair::FailedControlPlane
                 | Repair::UnverifiedChange,
             ) => true,
             Some(Repair::NeverReached) | None => self.serves == No,
@@ -151,7 +159,7 @@ impl Facts {
     pub(crate) fn is_down(self) -> bool {
         match self.repair {
             Some(Repair::LastSeenDown | Repair::NoAnswer) => true,
-            Some(Repair::NeverReached | Repair::FailedApiServer | Repair::UnverifiedChange)
+            Some(Repair::NeverReached | Repair::FailedControlPlane | Repair::UnverifiedChange)
             | None => self.serves == No,
         }
     }
@@ -159,6 +167,7 @@ impl Facts {
 
 fn serves(machine: &MachineState, host: &Evidence, facts: Facts) -> (Truth, Option<Repair>) {
     let (api_fails, is_nodeless) = (facts.serves_api == No, machine.host.is_nodeless);
+    let fails = api_fails || facts.runs_components == No;
     let is_changing = machine.awaits_health_check();
     let is_settled_worker = machine.role == Role::Worker && !is_changing;
     let has_no_record = machine.configuration == ConfigurationState::Absent;
@@ -181,11 +190,11 @@ fn serves(machine: &MachineState, host: &Evidence, facts: Facts) -> (Truth, Opti
             None
         }
         NodeState::Ready | NodeState::Unknown { was_ready: true } => {
-            if api_fails && (is_changing || !may_recover) {
-                Some(Repair::FailedApiServer)
+            if fails && (is_changing || !may_recover) {
+                Some(Repair::FailedControlPlane)
             } else if is_changing {
                 Some(Repair::UnverifiedChange)
-            } else if machine.is_fresh && !api_fails && facts.is_reinstalled != Yes {
+            } else if machine.is_fresh && !fails && facts.is_reinstalled != Yes {
                 return (Yes, None);
             } else {
                 None

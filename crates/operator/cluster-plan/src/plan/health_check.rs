@@ -10,6 +10,8 @@ use std::time::Duration;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
+use super::baseline::{Baseline, Runs};
+
 /// The time within which a kubelet must renew its Lease to pass the check. By default a kubelet
 /// renews its Lease every 10 s.
 const LEASE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -25,6 +27,12 @@ pub struct HealthCheck {
     /// that fails soon after each start still renews its Lease once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot_id: Option<String>,
+    /// The state of the node before its update; `None` if it did not serve then, or was only rebooted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub before: Option<Baseline>,
+    /// The runs of the components when the node became healthy. The check starts over if one of them ends.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub runs: Option<Runs>,
     /// The evidence so far.
     #[serde(flatten)]
     pub phase: Phase,

@@ -2,6 +2,8 @@
 
 use nico_api::names::MachineName;
 
+use crate::observed::components::Examination;
+
 use super::evidence::Evidence;
 use super::inventory::Inventory;
 use super::nodeless;
@@ -16,8 +18,10 @@ pub struct Host {
     pub is_nodeless: bool,
     /// The version of the API server, if the host has no Node that reports one.
     pub version: Option<String>,
-    /// The reason why the inspection has failed or the API server is not ready, for messages.
+    /// The reason why the inspection has failed or the control plane is not ready, for messages.
     pub problem: String,
+    /// The components of the host and its Node; `None` if they were not examined.
+    pub components: Option<Examination>,
 }
 
 impl Host {
@@ -30,6 +34,7 @@ impl Host {
             is_nodeless: view.is_nodeless,
             version: (view.is_nodeless.then(|| nodeless::version(inventory, name))).flatten(),
             problem: evidence.problem(),
+            components: inventory.observed.examinations.get(name).cloned(),
         }
     }
 }

@@ -158,6 +158,18 @@ impl<'a> Inventory<'a> {
         }
     }
 
+    /// The problem of a machine's controller manager, scheduler or virtual IP, from the same source.
+    pub(super) fn component_problem(&self, name: &MachineName) -> Option<String> {
+        if !self.observed.inspections.is_empty() {
+            return self.get(name).inspected()?.component_problem.clone();
+        }
+        let mut servers = self.observed.cluster.status.as_ref()?.api_servers.iter();
+        servers
+            .find(|it| it.machine == name.as_str())?
+            .component_problem
+            .clone()
+    }
+
     /// The state of Kubernetes on the host of a control plane node or a worker, if it was inspected.
     pub fn inspected(&self, name: &MachineName) -> Option<&'a Inspection> {
         let of_worker = || self.observed.worker_inspections.get(name);

@@ -170,7 +170,10 @@ pub(super) fn change(
             }
             let annotations = RolloutAnnotations {
                 failure: Some(failure.clone()),
-                health_check: HealthCheck::default(),
+                health_check: HealthCheck {
+                    before: annotations.health_check.before.clone(),
+                    ..HealthCheck::default()
+                },
                 ..annotations
             };
             Some(Action::RollBackConfiguration {

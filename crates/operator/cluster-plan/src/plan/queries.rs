@@ -13,9 +13,9 @@ use nico_api::kubernetes_cluster::{BlockerStatus, Change};
 use nico_api::names::MachineName;
 use nico_api::reason::BlockerClass;
 use nico_api::{Machine, MachineOperation, NixosConfiguration};
-use nico_distribution::Distribution;
+use nico_distribution::{Distribution, Inspection};
 
-use crate::observed::{Claim, Observed, Workload};
+use crate::observed::{Claim, Node, Observed, Workload};
 use crate::role::Role;
 
 use super::annotations::RolloutAnnotations;
@@ -23,6 +23,7 @@ use super::disruptive_operation::Operation;
 use super::inventory::{Inventory, MachineView};
 use super::join::is_join;
 use super::leaving::leaving;
+use super::readiness::ConfigurationState;
 use super::{deletion, readiness, selection};
 
 pub use super::lost_kubeconfig::without_kubeconfig;
@@ -133,6 +134,73 @@ pub fn workers_to_inspect(observed: &Observed, now: Timestamp) -> Vec<MachineNam
     workers.map(|(name, _)| name.clone()).collect()
 }
 
+/// Adds to the error of an unreachable cluster that every control plane node reports not to have the virtual IP.
+pub fn explain_outage(observed: &mut Observed) {
+    let lacks_address = |it: &Result<Inspection, String>| {
+        it.as_ref()
+            .is_ok_and(|it| it.holds_virtual_ip == Some(false))
+    };
+    let hosts = &observed.inspections;
+    if let Workload::Unreachable { message, .. } = &mut observed.workload
+        && !hosts.is_empty()
+        && hosts.values().all(lacks_address)
+    {
+        message.insert_str(0, "no node holds the virtual IP, so ");
+    }
+}
+
+/// A machine whose components are needed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Subject {
+    /// The machine.
+    pub machine: MachineName,
+    /// The machine's Node, if it has one.
+    pub node: Option<Node>,
+    /// A text that changes whenever earlier results no longer apply.
+    pub version: String,
+}
+
+impl Subject {
+    /// The subject for a machine of the cluster.
+    pub fn of(inventory: &Inventory<'_>, machine: &MachineName) -> Self {
+        let view = inventory.get(machine);
+        let node = view.node.filter(|_| !view.is_nodeless).cloned();
+        let metadata = view.configuration.map(|it| &it.metadata);
+        let spec = metadata.map(|it| (&it.uid, it.generation));
+        let boot = node.as_ref().map(|it| (&it.uid, &it.boot_id));
+        Self {
+            machine: machine.clone(),
+            version: format!("{spec:?} {boot:?}"),
+            node,
+        }
+    }
+}
+
+/// The machines whose health check compares components. Also those that are being drained for an update, so that
+/// their baseline is at hand when the drain ends.
+pub fn machines_to_examine(observed: &Observed) -> Vec<Subject> {
+    let inventory = Inventory::of(observed);
+    let is_examined = |view: &MachineView<'_>| {
+        view.configuration.is_some_and(|configuration| {
+            let annotations = RolloutAnnotations::of(configuration);
+            let check = annotations
+                .changing_since
+                .map(|_| &annotations.health_check);
+            let is_compared = check.is_some_and(|it| it.before.is_some() && !it.has_passed());
+            let is_draining = view.node.is_some_and(|it| it.drain.is_some());
+            match readiness::configuration_state(configuration) {
+                ConfigurationState::Applied => is_compared,
+                ConfigurationState::Staged(_) => is_compared || is_draining,
+                _ => false,
+            }
+        })
+    };
+    let examined = inventory.iter().filter(|(_, view)| is_examined(view));
+    examined
+        .map(|(name, _)| Subject::of(&inventory, name))
+        .collect()
+}
+
 /// The time for which an inspection is reused. Inspecting costs an SSH session per control plane node,
 /// so the interval is short only while a change waits for the result or a control plane node is unhealthy.
 pub fn inspection_interval(observed: &Observed) -> Duration {
@@ -149,7 +217,10 @@ pub fn inspection_interval(observed: &Observed) -> Duration {
         let mut blockers = status.blockers.iter().filter(|it| !is_worker(it));
         let mut members = status.etcd.iter().flat_map(|etcd| &etcd.members);
         blockers.any(needs_inspection)
-            || status.api_servers.iter().any(|server| !server.ready)
+            || status
+                .api_servers
+                .iter()
+                .any(|it| !it.ready || it.component_problem.is_some())
             || members.any(|member| member.learner || !member.healthy)
     });
     Duration::from_secs(if is_awaited { 3 } else { 20 })

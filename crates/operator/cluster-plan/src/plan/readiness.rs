@@ -96,7 +96,7 @@ impl MachineState {
         self.runs_configuration()
             && appears_ready
             && self.is_verified()
-            && self.api_problem().is_none()
+            && self.api_problem().or(self.component_problem()).is_none()
     }
 
     /// Whether the last activation has succeeded, and the host needs no credentials to join.
@@ -113,9 +113,20 @@ impl MachineState {
         (self.facts.serves_api == Truth::No).then_some(&self.host.problem)
     }
 
+    /// The problem of the host's controller manager, scheduler or virtual IP.
+    pub(super) fn component_problem(&self) -> Option<&str> {
+        (self.facts.runs_components == Truth::No).then_some(&self.host.problem)
+    }
+
     /// Whether the machine serves with the configuration that it activated last.
     pub(super) fn is_settled(&self) -> bool {
         self.runs_configuration() && self.facts.is_serving()
+    }
+
+    /// Whether the machine's components can be the baseline of its next health check. On a machine that needs
+    /// repair, their state is stale or worth nothing, and the repair must not wait for it.
+    pub(super) fn is_comparable(&self) -> bool {
+        self.facts.serves == Truth::Yes && self.runs_configuration()
     }
 
     /// Whether the machine runs the desired revision, and its host waits for credentials to join.
@@ -198,11 +209,16 @@ impl MachineState {
             | ConfigurationState::Applied => match &self.node {
                 NodeState::NotQueried
                 | NodeState::Ready
-                | NodeState::Unknown { was_ready: true } => match self.api_problem() {
-                    Some(cause) => Some(format!("has an API server that is not ready: {cause}")),
-                    None => (!self.is_verified())
-                        .then(|| "has not passed the health check after its change".to_owned()),
-                },
+                | NodeState::Unknown { was_ready: true } => {
+                    match (self.api_problem(), self.component_problem()) {
+                        (Some(cause), _) => {
+                            Some(format!("has an API server that is not ready: {cause}"))
+                        }
+                        (None, Some(cause)) => Some(format!("is not ready: {cause}")),
+                        (None, None) => (!self.is_verified())
+                            .then(|| "has not passed the health check after its change".to_owned()),
+                    }
+                }
                 NodeState::Unknown { was_ready: false } => {
                     Some("has a Node whose state is unknown".to_owned())
                 }

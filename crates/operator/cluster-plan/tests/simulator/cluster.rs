@@ -233,6 +233,7 @@ impl Cluster {
 impl NodeObject {
     pub(crate) fn observed(&self, name: &MachineName, with_lease: bool) -> Node {
         Node {
+            has_runtime: true,
             name: name.to_string(),
             uid: format!("uid-of-{name}"),
             addresses: vec![],

@@ -155,6 +155,7 @@ impl World {
             inspections: BTreeMap::new(),
             just_failed: BTreeSet::new(),
             worker_inspections: BTreeMap::new(),
+            examinations: BTreeMap::new(),
             operations: self.operations.clone(),
         }
     }
@@ -216,6 +217,7 @@ impl World {
             member: MemberId(*id),
         });
         Workload::Reachable(View {
+            refused_evictions: BTreeMap::new(),
             nodes,
             not_ready: None,
             etcd: match shows_etcd {

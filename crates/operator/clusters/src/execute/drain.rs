@@ -51,6 +51,12 @@ impl Executor<'_> {
     ) -> Result<(), ExecuteError> {
         let evicted =
             nico_drain::pods::evict(&self.workload_cluster()?, namespace, name, uid).await;
-        evicted.map_err(failed_to(format!("evict Pod {namespace}/{name}")))
+        evicted.map_err(|error| match error {
+            kube::Error::Api(status) => ExecuteError::EvictionRefused {
+                uid: uid.to_owned(),
+                message: status.message,
+            },
+            error => failed_to(format!("evict Pod {namespace}/{name}"))(error),
+        })
     }
 }

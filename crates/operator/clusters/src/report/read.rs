@@ -14,6 +14,7 @@ use nico_api::{KubernetesCluster, Machine, NixosConfiguration, labels};
 use nico_cluster_plan::secrets::Secrets;
 use serde::de::DeserializeOwned;
 
+use crate::examinations::Examinations;
 use crate::inspections::Inspections;
 use crate::naming;
 use crate::observe::{ObserveError, Observer, reading};
@@ -48,6 +49,7 @@ pub async fn read(
         sources: Sources::new(client.clone(), settings),
         hosts: None,
         inspections: Inspections::default(),
+        examinations: Examinations::default(),
         workloads: Workloads::default(),
         kubeconfig_interval: settings.kubeconfig_interval,
     };
@@ -105,6 +107,7 @@ pub async fn without_secrets(
         inspections: BTreeMap::new(),
         just_failed: BTreeSet::new(),
         worker_inspections: BTreeMap::new(),
+        examinations: BTreeMap::new(),
         operations: vec![],
     })
 }

@@ -11,6 +11,7 @@ use kube::{Api, Client, ResourceExt};
 use nico_api::labels::{CORDONED, DRAINING_FOR, DRAINING_SINCE};
 use nico_distribution::Distribution;
 
+use crate::examinations::is_test_pod;
 use crate::observed::{Drain, Node, View};
 
 use super::{Detail, Query, etcd, k0s};
@@ -42,7 +43,8 @@ pub(super) async fn read(client: &Client, query: &Query<'_>) -> Result<View, kub
             view.node_passwords = node_passwords(client, suffix).await?;
         }
         for node in view.nodes.iter().filter(|node| node.drain.is_some()) {
-            let pods = nico_drain::pods::to_move(client, &node.name).await?;
+            let mut pods = nico_drain::pods::to_move(client, &node.name).await?;
+            pods.retain(|pod| !is_test_pod(&pod.namespace, &pod.name));
             view.draining.insert(node.name.clone(), pods);
         }
     }
@@ -101,6 +103,9 @@ fn summary(node: &KubernetesNode) -> Node {
             .and_then(|status| status.node_info.as_ref())
             .map(|info| info.kubelet_version.clone())
             .filter(|version| !version.is_empty()),
+        has_runtime: status
+            .and_then(|status| status.node_info.as_ref())
+            .is_some_and(|info| !info.container_runtime_version.is_empty()),
         machine_id: status
             .and_then(|status| status.node_info.as_ref())
             .map(|info| info.machine_id.clone())

@@ -1,10 +1,12 @@
 # shellcheck shell=sh disable=SC2154
 # Checks the host's own API server, Kubernetes service and etcd member.
-# Follows host.sh, hooks.sh and etcd.sh.
+# Follows host.sh, hooks.sh, etcd.sh and control_plane.sh.
 #
 # Output:
 #   distribution: NAME | none
 #   api-server: unknown | ready | not-ready CAUSE
+#   control-plane: not-ready CAUSE    only for a ready API server
+#   holds-virtual-ip: yes | no        only if the host runs the unit virtual-ip
 #   service: unknown | running | stopped
 #   etcd: unknown | no-data | down CAUSE | running STATUS [MEMBER-LIST]
 #   needs-join: yes | no | unknown CAUSE
@@ -160,7 +162,11 @@ inspect() {
   make_work_directory
   detect_distribution
   load_settings
-  check_api_server >"$work/api-server" &
+  find_virtual_ip
+  {
+    check_api_server >"$work/api-server"
+    ! grep -qx ready "$work/api-server" || check_control_plane >"$work/control-plane"
+  } &
   check_service >"$work/service" &
   check_needs_join >"$work/join" &
   etcd=$(check_etcd)
@@ -173,6 +179,8 @@ inspect() {
   fi
   printf 'distribution: %s\napi-server: %s\nservice: %s\netcd: %s\n' \
     "$distribution" "$api_server" "$service" "$etcd"
+  [ ! -s "$work/control-plane" ] || sed 's/^/control-plane: not-ready /' "$work/control-plane"
+  report_virtual_ip
   read -r needs_join <"$work/join"
   printf 'needs-join: %s\n' "$needs_join"
   printf 'no-node: ' && yes_if has_no_node

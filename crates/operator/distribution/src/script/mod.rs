@@ -18,6 +18,7 @@ use crate::{Distribution, JoinCredentials, JoinRole};
 
 const HOST: &str = include_str!("host.sh");
 const HOOKS: &str = include_str!("hooks.sh");
+const CONTROL_PLANE: &str = include_str!("control_plane.sh");
 const CREDENTIALS: &str = include_str!("credentials.sh");
 const ETCD: &str = include_str!("etcd.sh");
 const INSPECT: &str = include_str!("inspect.sh");
@@ -30,13 +31,13 @@ const ROLE: &str = include_str!("role.sh");
 /// The exit code of [`read_kubeconfig`] if the host has no kubeconfig.
 pub const NO_KUBECONFIG: u32 = 44;
 
-/// Checks the host's own API server and etcd member, within about 7 seconds.
+/// Checks the host's own control plane, within about 7 seconds.
 /// [`Inspection::parse`](crate::Inspection::parse) reads the output.
 pub fn inspect() -> String {
-    assemble(&[HOOKS, ETCD, INSPECT], "inspect")
+    assemble(&[HOOKS, ETCD, CONTROL_PLANE, INSPECT], "inspect")
 }
 
-/// Restarts the distribution's service and, with kubeadm, the control plane's static Pods.
+/// Restarts the distribution's service and, with kubeadm and RKE2, the control plane's static Pods.
 /// Success does not mean that they are ready again.
 pub fn restart_kubernetes() -> String {
     assemble(&[HOOKS, RESTART], "restart_kubernetes")

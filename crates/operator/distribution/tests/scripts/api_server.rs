@@ -19,7 +19,7 @@ use crate::host::{Certificates, Host, has};
 const VERSION: &str =
     "{\n  \"minor\": \"34\",\n  \"gitVersion\": \"v1.34.3+k0s\",\n  \"goVersion\": \"go1.24\"\n}";
 
-/// Answers `GET /readyz` and `GET /version` until the test ends, and returns the port.
+/// Answers `GET /healthz`, `GET /readyz` and `GET /version` until the test ends, and returns the port.
 fn serve(tls: &Certificates, status: u16, body: &'static str) -> u16 {
     let certificate = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
     let provider = Arc::new(rustls::crypto::ring::default_provider());
@@ -30,7 +30,7 @@ fn serve(tls: &Certificates, status: u16, body: &'static str) -> u16 {
     let config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()
-        .with_client_cert_verifier(clients.build().unwrap())
+        .with_client_cert_verifier(clients.allow_unauthenticated().build().unwrap())
         .with_single_cert(vec![certificate(&tls.certificate)], key);
     let config = Arc::new(config.unwrap());
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -42,6 +42,8 @@ fn serve(tls: &Certificates, status: u16, body: &'static str) -> u16 {
             let lines = BufReader::new(&mut stream).lines().map_while(Result::ok);
             let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
             let response = match head.first().map(String::as_str) {
+                Some("GET /healthz HTTP/1.1") => Some((status, body)),
+                _ if stream.conn.peer_certificates().is_none() => Some((401, "")),
                 Some("GET /readyz HTTP/1.1") => Some((status, body)),
                 Some("GET /version HTTP/1.1") => Some((200, VERSION)),
                 _ => None,
@@ -69,7 +71,83 @@ fn control_plane(distribution: Distribution, tls: &Certificates, port: u16) -> H
          client-certificate-data: {certificate}\n    client-key-data: {key}\n"
     );
     host.write(distribution.kubeconfig_path(), &kubeconfig);
+    // The default ports of the other components are not this test's.
+    let settings = match distribution {
+        K0s => "/etc/k0s/k0s.yaml".to_owned(),
+        _ => format!("/etc/rancher/{distribution}/config.yaml"),
+    };
+    if distribution != Kubeadm {
+        host.write(&settings, "secure-port: 1\n");
+    }
     host
+}
+
+#[test]
+fn the_controller_manager_the_scheduler_and_the_virtual_ip_are_checked() {
+    if !has(&["curl"]) {
+        return;
+    }
+    let tls = Certificates::new("127.0.0.1");
+    let host = control_plane(Kubeadm, &tls, 0);
+    let listen = |component: &str, port: u16| {
+        let flags = format!(
+            "- --advertise-address=127.0.0.1\n- --bind-address=127.0.0.1\n- --secure-port={port}\n"
+        );
+        host.write(
+            &format!("/etc/kubernetes/manifests/{component}.yaml"),
+            &flags,
+        );
+    };
+    let problem = || host.inspect().component_problem.unwrap_or_default();
+    let healthy = serve(&tls, 200, "ok");
+    listen("kube-apiserver", healthy);
+    listen("kube-controller-manager", healthy);
+    assert_eq!(
+        problem(),
+        "the static Pod manifest of kube-scheduler does not exist"
+    );
+    listen("kube-scheduler", serve(&tls, 500, ""));
+    assert_eq!(
+        problem(),
+        "kube-scheduler is not healthy: /healthz returned status 500"
+    );
+    listen("kube-scheduler", healthy);
+    assert_eq!(problem(), "");
+
+    host.unit(
+        "virtual-ip",
+        "Environment=\"CHECK=/check.sh\"\nEnvironment=VIRTUAL_IP=10.0.0.10 API_KEY=/key\n",
+    );
+    host.write("/check.sh", "[ \"$API_KEY\" = /key ]");
+    host.fake("systemctl", "echo 7");
+    host.fake("ip", "echo \"2: eth0 inet $5/32\"");
+    assert_eq!(
+        (problem().as_str(), host.inspect().holds_virtual_ip),
+        ("", Some(true))
+    );
+    host.fake("ip", "");
+    host.write("/run/virtual-ip/state", "FAULT\n");
+    assert!(
+        problem().ends_with("keepalived is in the state FAULT"),
+        "{}",
+        problem()
+    );
+    assert_eq!(host.inspect().holds_virtual_ip, Some(false));
+    host.fake("systemctl", "echo 0");
+    assert!(
+        problem().ends_with("virtual-ip.service is not running"),
+        "{}",
+        problem()
+    );
+    host.write(
+        "/check.sh",
+        "echo 'curl: (22) returned error: 401' >&2; exit 22",
+    );
+    assert!(
+        problem().ends_with("fails: returned error: 401"),
+        "{}",
+        problem()
+    );
 }
 
 #[test]
@@ -132,7 +210,10 @@ fn a_disabled_api_server_is_unknown() {
     ] {
         let host = control_plane(K3s, &tls, port);
         host.unit("k3s", &format!("ExecStart=k3s server {flags}"));
-        host.write("/etc/rancher/k3s/config.yaml", config);
+        host.write(
+            "/etc/rancher/k3s/config.yaml",
+            &format!("{config}\nsecure-port: 1"),
+        );
         assert_eq!(host.inspect().api_server, expected, "{flags} {config}");
     }
 }

@@ -134,7 +134,8 @@ impl Host {
         stdin.write_all(script.as_bytes()).unwrap();
         drop(stdin);
         let output = shell.wait_with_output().unwrap();
-        let in_run = fs::read_dir(self.path("/run")).unwrap().count();
+        let in_run = fs::read_dir(self.path("/run")).unwrap().flatten();
+        let in_run = in_run.filter(|it| it.file_name() != "virtual-ip").count();
         assert_eq!(in_run, 1, "the script left its work directory behind");
         output
     }

@@ -1,7 +1,7 @@
 //! Tests for the etcd member list in the status, which is built from the hosts' reports.
 
 use nico_api::condition;
-use nico_api::kubernetes_cluster::conditions::{ETCD_HEALTHY, READY};
+use nico_api::kubernetes_cluster::conditions::{CONTROL_PLANE_READY, ETCD_HEALTHY, READY};
 use nico_distribution::{ApiServer, Distribution, Inspection, LocalEtcd};
 use nico_etcd::{Member, Report};
 
@@ -77,6 +77,53 @@ fn the_status_has_the_distribution_the_members_and_the_leader() {
         condition_text(&world, ETCD_HEALTHY),
         "EtcdMembersHealthy: 3 of 3 members are healthy"
     );
+}
+
+fn inspection<'a>(world: &'a mut World, machine: &str) -> &'a mut Inspection {
+    let inspection = world.observed.inspections.get_mut(&name(machine));
+    inspection.unwrap().as_mut().unwrap()
+}
+
+#[test]
+fn a_control_plane_node_without_its_scheduler_is_not_ready() {
+    let mut world = healthy(&[1, 2, 3]);
+    inspection(&mut world, "cp-02").component_problem = Some("no scheduler".to_owned());
+    let condition = condition_text(&world, CONTROL_PLANE_READY);
+    assert!(
+        condition.starts_with("ControlPlaneDegraded: 2"),
+        "{condition}"
+    );
+    assert!(
+        condition.ends_with("is not ready: no scheduler"),
+        "{condition}"
+    );
+    // `nico plan` inspects no hosts.
+    world.observed.cluster.status = Some(world.plan().status);
+    world.observed.inspections.clear();
+    assert_eq!(condition_text(&world, CONTROL_PLANE_READY), condition);
+}
+
+#[test]
+fn an_outage_is_blamed_on_the_virtual_ip_only_if_every_node_lacks_it() {
+    for (third, is_blamed) in [(Some(false), true), (Some(true), false), (None, false)] {
+        let mut world = healthy(&[1, 2, 3]);
+        world.observed.workload = Workload::Unreachable {
+            since: at(900),
+            last_nodes: None,
+            is_rejected: false,
+            message: "it is unreachable".to_owned(),
+        };
+        for (machine, holds) in THREE.into_iter().zip([Some(false), Some(false), third]) {
+            inspection(&mut world, machine).holds_virtual_ip = holds;
+        }
+        crate::plan::queries::explain_outage(&mut world.observed);
+        let ready = condition_text(&world, READY);
+        assert_eq!(
+            ready.contains("no node holds the virtual IP"),
+            is_blamed,
+            "{ready}"
+        );
+    }
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Tables of observations, and the facts that follow from them.
 
-use super::Repair::{FailedApiServer, LastSeenDown, NeverReached, NoAnswer, UnverifiedChange};
+use super::Repair::{FailedControlPlane, LastSeenDown, NeverReached, NoAnswer, UnverifiedChange};
 use super::*;
 use crate::plan::etcd::Peer;
 use crate::plan::rollout::tests::{member, reinstalled};
@@ -22,6 +22,7 @@ fn facts(line: &str, circumstances: &str) -> Facts {
             "never-reached" => machine.node = NodeState::NotQueried,
             "api-fails" => host.api_server = ApiServer::NotReady(String::new()),
             "api-ready" => host.api_server = ApiServer::Ready,
+            "scheduler-fails" => host.component_problem = Some(String::new()),
             "just-now" => host.has_just_failed = true,
             "nodeless" => machine.host.is_nodeless = true,
             "inspected" => host.inspection = Some(Ok(())),
@@ -56,13 +57,25 @@ fn only_current_and_consistent_evidence_tells_whether_a_machine_serves() {
             "cp current ready",
             "api-fails",
             Unknown,
-            Some(FailedApiServer),
+            Some(FailedControlPlane),
         ),
         (
             "cp current down",
             "nodeless no-ssh",
             Unknown,
             Some(NoAnswer),
+        ),
+        (
+            "cp current ready",
+            "api-ready scheduler-fails just-now",
+            Unknown,
+            None,
+        ),
+        (
+            "cp current ready",
+            "api-ready scheduler-fails",
+            Unknown,
+            Some(FailedControlPlane),
         ),
         ("cp activated ready", "", Unknown, Some(UnverifiedChange)),
         (

@@ -12,7 +12,7 @@ use crate::plan::readiness::MachineState;
 use super::blocker::{Blocker, after, names};
 use super::cluster::{ClusterState, RolloutNode};
 use super::input::Leaving;
-use super::{join_rules, outage, removal_rules, restart_rules, skew};
+use super::{health, join_rules, outage, removal_rules, restart_rules, skew};
 
 /// Proof that a disruption has passed the check. It expires, because the cluster's health may change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,6 +84,7 @@ pub(super) fn check(
             let unstaged = names(cluster.that(RolloutNode::blocks_staging));
             blockers.extend(unstaged.map(Blocker::OthersNotStaged));
             blockers.extend(join_rules::earlier_installation(cluster, machine));
+            blockers.extend(health::unexamined(machine));
             blockers.extend(outage::nothing_to_join(input, machine));
             blockers.extend(outage::unverified_commit(input, machine));
             blockers.extend(operation_on(machine));

@@ -65,7 +65,8 @@ pub(super) fn remaining(input: &RolloutInput<'_>, machine: &MachineState) -> Opt
             "rollout.drain.deleteEmptyDirData",
         ),
     };
-    Some(Remaining::of(view.draining.get(&node.name)?, policy))
+    let pods = Remaining::of(view.draining.get(&node.name)?, policy);
+    Some(pods.with_refusals(&view.refused_evictions))
 }
 
 /// Evicts the Pods that can be evicted now, and reports the others as blockers.

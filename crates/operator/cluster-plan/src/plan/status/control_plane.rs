@@ -33,6 +33,7 @@ impl Report<'_> {
                 ready: machine.facts.serves_api == Truth::Yes,
                 version: machine.host.version.clone(),
                 message: machine.api_problem().map(str::to_owned),
+                component_problem: machine.component_problem().map(str::to_owned),
             })
             .collect()
     }

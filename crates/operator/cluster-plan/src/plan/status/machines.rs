@@ -123,6 +123,11 @@ impl Report<'_> {
             Reason::WaitingForMachines
         } else if members.iter().any(has_failing_api_server) {
             Reason::ApiServerNotReady
+        } else if members
+            .iter()
+            .any(|it| is_applied(it) && it.component_problem().is_some())
+        {
+            Reason::ControlPlaneDegraded
         } else if members.iter().all(is_applied) {
             Reason::WaitingForNodes
         } else {

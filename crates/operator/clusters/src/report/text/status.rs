@@ -51,7 +51,23 @@ fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
         .map_or("-", |revision| short(&revision.commit));
     let pin = cluster.rollback.iter();
     let pin = pin.map(|it| Span::new(Tone::Busy, rollback(&cluster.name, it)));
-    let mut notes: Vec<Span> = pin.collect();
+    let (failures, concerns): (Vec<_>, Vec<_>) =
+        (cluster.waits_for.iter()).partition(|it| it.reason == ClusterReason::NodeFailed.as_str());
+    // The cause of a failure comes first, without the progress that the next line shows.
+    let cause = |concern: &Concern| {
+        let message = cluster.rollout.as_ref().and_then(|it| it.message.clone());
+        let message = message
+            .filter(|it| concern.message.ends_with(it))
+            .unwrap_or_else(|| concern.message.clone());
+        note(
+            &Concern {
+                message,
+                ..concern.clone()
+            },
+            now,
+        )
+    };
+    let mut notes: Vec<Span> = failures.into_iter().map(cause).chain(pin).collect();
     if let Some(rollout) = &cluster.rollout {
         let since = rollout
             .started_at
@@ -69,7 +85,7 @@ fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
         ));
     }
     notes.extend(cluster.activity.iter().map(|it| Span::new(Tone::Busy, it)));
-    notes.extend(cluster.waits_for.iter().map(|concern| note(concern, now)));
+    notes.extend(concerns.into_iter().map(|concern| note(concern, now)));
     let warnings = cluster.warnings.iter();
     notes.extend(warnings.map(|it| Span::new(Tone::Busy, format!("warning: {it}"))));
     // The condition messages include the blockers of a rollout, but not those of a reboot.

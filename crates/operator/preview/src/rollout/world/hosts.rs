@@ -151,7 +151,7 @@ impl World<'_> {
                 machine: machine.to_string(),
                 ready: true,
                 version,
-                message: None,
+                ..ApiServerStatus::default()
             });
         }
         let Some(etcd) = &mut status.etcd else {

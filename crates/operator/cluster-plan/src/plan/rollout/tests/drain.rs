@@ -49,6 +49,25 @@ fn a_worker_is_drained_before_its_update_and_uncordoned_afterwards() {
 }
 
 #[test]
+fn a_refused_eviction_is_quoted_and_repeated() {
+    let mut case = Case::of(&["cp-01 current ready", "w-01 draining ready"]).drained();
+    let pods = ["broker-0", "cache"].map(|name| DrainedPod {
+        uid: name.to_owned(),
+        ..pod(name)
+    });
+    case.view().draining.insert("w-01".to_owned(), pods.into());
+    case.view().refused_evictions = [("broker-0".to_owned(), "denied".to_owned())].into();
+    assert_eq!(case.moves(), ["evict w-01", "evict w-01"]);
+    assert_eq!(case.step().state, State::DrainBlocked);
+    let message = case.waits_for();
+    assert!(
+        message.contains("broker-0 cannot be evicted: denied"),
+        "{message}"
+    );
+    assert!(!message.contains("broker-0 is being evicted"), "{message}");
+}
+
+#[test]
 fn a_pod_without_a_controller_is_evicted_only_with_force() {
     let mut case = Case::of(&["cp-01 current ready", "w-01 draining ready"]).drained();
     let bare = DrainedPod {

@@ -1,6 +1,7 @@
 //! Tests the health check: a node counts as updated only if it is seen healthy after its activation.
 
 use super::*;
+use crate::observed::components::{self, Component, Examination, Kind};
 
 /// A cluster whose first control plane node has renewed its Lease since the activation.
 fn with_renewed_lease() -> Case {
@@ -13,17 +14,63 @@ fn with_renewed_lease() -> Case {
     let mut case = Case::of(&lines).observed(Distribution::Kubeadm, &members);
     let first = &mut case.members[0];
     first.annotations.health_check = HealthCheck {
-        boot_id: None,
         kubelet_version: Some("1.34.3".to_owned()),
         phase: Phase::AwaitingLease {
             since: at(NOW - 8),
             lease: Some(at(NOW - 11)),
         },
+        ..HealthCheck::default()
     };
     let node = first.observed_node.as_mut().unwrap();
     node.lease = Some(at(NOW - 1));
     node.kubelet_version = Some("v1.34.3".to_owned());
     case
+}
+
+fn kube_proxy(state: components::State) -> Option<Examination> {
+    Some(Ok(vec![Component {
+        kind: Kind::DaemonSet,
+        name: "kube-system/kube-proxy".to_owned(),
+        state,
+        restarted: None,
+    }]))
+}
+
+fn stored_check(case: &Case) -> HealthCheck {
+    match case.step().moves.remove(0).1 {
+        // The operator may restart at any time, so the check has to survive its annotation.
+        Move::Activate(check, _) | Move::RecordHealth(check) => {
+            HealthCheck::parse(Some(&check.to_json()))
+        }
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_node_is_compared_with_its_state_before_the_activation() {
+    let up = |run: &str| kube_proxy(components::State::Up(run.to_owned()));
+    let mut before = Case::of(&["w-01 staged ready"]);
+    before.members[0].host.components = Some(Err("no answer".to_owned()));
+    assert_eq!(before.reasons(), [BlockerReason::StateUnknown]);
+    before.members[0].host.components = up("1");
+
+    let mut case = with_renewed_lease();
+    case.members[0].annotations.health_check.before = stored_check(&before).before;
+    case.members[0].host.components = kube_proxy(components::State::Down("is down".to_owned()));
+    assert_eq!(case.moves(), NOTHING);
+    assert!(
+        case.waits_for()
+            .ends_with("DaemonSet kube-system/kube-proxy is down")
+    );
+
+    case.members[0].host.components = up("2");
+    case.members[0].annotations.health_check = stored_check(&case);
+    assert_eq!(case.reasons(), [BlockerReason::HealthCheck]);
+    case.members[0].host.components = up("3");
+    assert!(matches!(
+        stored_check(&case).phase,
+        Phase::AwaitingLease { .. }
+    ));
 }
 
 #[test]

@@ -1,0 +1,56 @@
+//! The parts of a node that the health check compares before and after an update.
+
+use std::time::Duration;
+
+/// The components of one machine, or the reason why they cannot be read.
+pub type Examination = Result<Vec<Component>, String>;
+
+/// One part of a node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Component {
+    /// The kind.
+    pub kind: Kind,
+    /// The name by which a user exempts it, such as `kube-system/kube-proxy` or `chronyd.service`.
+    pub name: String,
+    /// The current state.
+    pub state: State,
+    /// The time since the last restart; `None` if the component has not been restarted.
+    pub restarted: Option<Duration>,
+}
+
+/// The kinds of components. A fault of one kind tends to break the later ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Kind {
+    /// A systemd service or socket.
+    Unit,
+    /// Something that NICO tries on the node, such as starting a Pod.
+    Test,
+    /// A static Pod.
+    StaticPod,
+    /// The node's Pod of a DaemonSet.
+    DaemonSet,
+}
+
+/// The state of a component.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum State {
+    /// It works. The text identifies this run, and changes with each restart.
+    Up(String),
+    /// A unit is inactive without an error, which is normal for many.
+    Stopped,
+    /// It does not work. The text follows the component's name in a sentence.
+    Down(String),
+}
+
+impl Component {
+    /// A sentence about the component.
+    pub(crate) fn describe(&self, predicate: &str) -> String {
+        let name = &self.name;
+        match self.kind {
+            Kind::Unit => format!("{name} {predicate}"),
+            Kind::Test => format!("{predicate} ({name})"),
+            Kind::StaticPod => format!("the static Pod {name} {predicate}"),
+            Kind::DaemonSet => format!("the Pod of DaemonSet {name} {predicate}"),
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! Compares the components of a node with their state before its update.
+//!
+//! A node passes when it is no worse than before. A component that no longer exists was removed on purpose.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use nico_api::kubernetes_cluster::RolloutStrategy;
+use serde::{Deserialize, Serialize};
+
+use crate::observed::components::{Component, Kind, State};
+
+/// A check takes up to two Lease renewals longer than `minHealthyTime`.
+const LEASE_DELAYS: Duration = Duration::from_secs(20);
+
+/// The current run of each component, by name.
+pub type Runs = BTreeMap<String, String>;
+
+/// The state of a node before its update.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Baseline {
+    /// The components that worked.
+    working: BTreeSet<String>,
+    /// The components that were down, or did not stay up for long enough to pass a check.
+    broken: BTreeSet<String>,
+}
+
+impl Baseline {
+    pub(super) fn of(components: &[Component], strategy: &RolloutStrategy) -> Self {
+        let needed = Duration::from(strategy.min_healthy_time) + LEASE_DELAYS;
+        let mut baseline = Self::default();
+        for component in components {
+            let is_steady = component.restarted.is_none_or(|since| since >= needed);
+            let names = match (&component.state, is_steady) {
+                (State::Up(_), true) => &mut baseline.working,
+                (State::Stopped, true) => continue,
+                (State::Down(_), _) | (_, false) => &mut baseline.broken,
+            };
+            names.insert(component.name.clone());
+        }
+        baseline
+    }
+
+    /// The components that have to work. A new unit or static Pod comes with the commit, but a new DaemonSet does not.
+    fn required<'a>(
+        &self,
+        components: &'a [Component],
+        strategy: &RolloutStrategy,
+    ) -> impl Iterator<Item = &'a Component> {
+        components.iter().filter(|it| {
+            let is_added = matches!(it.kind, Kind::Unit | Kind::StaticPod)
+                && it.state != State::Stopped
+                && !self.broken.contains(&it.name);
+            (is_added || self.working.contains(&it.name)) && !is_exempt(&it.name, strategy)
+        })
+    }
+
+    /// The runs that must last for the node to pass.
+    pub(super) fn runs(&self, components: &[Component], strategy: &RolloutStrategy) -> Runs {
+        let run = |it: &Component| match &it.state {
+            State::Up(run) => Some((it.name.clone(), run.clone())),
+            State::Stopped | State::Down(_) => None,
+        };
+        self.required(components, strategy)
+            .filter_map(run)
+            .collect()
+    }
+
+    /// The likeliest cause if the node is worse than before. `runs` are those since it became healthy.
+    pub(super) fn regression(
+        &self,
+        components: &[Component],
+        runs: Option<&Runs>,
+        strategy: &RolloutStrategy,
+    ) -> Option<String> {
+        let problems = self.required(components, strategy).filter_map(|it| {
+            let problem = match &it.state {
+                State::Down(cause) => cause,
+                State::Stopped => "has stopped",
+                State::Up(run) if runs?.get(&it.name) == Some(run) => return None,
+                State::Up(_) => "has restarted during the health check",
+            };
+            Some((it.kind, it.describe(problem)))
+        });
+        problems.min().map(|(_, problem)| problem)
+    }
+}
+
+fn is_exempt(name: &str, strategy: &RolloutStrategy) -> bool {
+    let mut patterns = strategy.exempt_from_health_check.iter();
+    patterns.any(|pattern| match pattern.strip_suffix('*') {
+        Some(prefix) => name.starts_with(prefix),
+        None => name == pattern,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn components(kind: Kind, state: &str) -> Vec<Component> {
+        let up = |run: &str| State::Up(run.to_owned());
+        let (state, restarted) = match state {
+            "absent" => return vec![],
+            "up" => (up("1"), None),
+            "recovered" => (up("2"), Some(50)),
+            "looping" => (up("3"), Some(49)),
+            "stopped" => (State::Stopped, None),
+            "resting" => (State::Stopped, Some(0)),
+            _ => (State::Down("is down".to_owned()), None),
+        };
+        vec![Component {
+            kind,
+            name: "a/b".to_owned(),
+            state,
+            restarted: restarted.map(Duration::from_secs),
+        }]
+    }
+
+    #[test]
+    fn only_what_has_become_worse_blocks() {
+        use Kind::{DaemonSet, StaticPod, Test, Unit};
+        let strategy = RolloutStrategy::default();
+        for (kind, before, after, blocks) in [
+            (DaemonSet, "up", "up", false),
+            (DaemonSet, "up", "down", true),
+            (DaemonSet, "up", "absent", false),
+            (DaemonSet, "down", "down", false),
+            (DaemonSet, "looping", "down", false),
+            (DaemonSet, "recovered", "down", true),
+            (DaemonSet, "absent", "down", false),
+            (StaticPod, "absent", "down", true),
+            (StaticPod, "down", "down", false),
+            (Test, "up", "down", true),
+            (Test, "down", "down", false),
+            (Unit, "up", "stopped", true),
+            (Unit, "stopped", "stopped", false),
+            (Unit, "stopped", "down", true),
+            (Unit, "resting", "down", false),
+            (Unit, "absent", "stopped", false),
+            (Unit, "absent", "down", true),
+        ] {
+            let baseline = Baseline::of(&components(kind, before), &strategy);
+            let problem = baseline.regression(&components(kind, after), None, &strategy);
+            assert_eq!(
+                problem.is_some(),
+                blocks,
+                "{kind:?}: {before}, then {after}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_restart_counts_only_during_the_healthy_time() {
+        let strategy = RolloutStrategy::default();
+        let [first, second] = ["up", "recovered"].map(|it| components(Kind::DaemonSet, it));
+        let baseline = Baseline::of(&first, &strategy);
+        let runs = baseline.runs(&first, &strategy);
+        assert_eq!(baseline.regression(&second, None, &strategy), None);
+        assert_eq!(baseline.regression(&first, Some(&runs), &strategy), None);
+        assert_eq!(
+            baseline
+                .regression(&second, Some(&runs), &strategy)
+                .unwrap(),
+            "the Pod of DaemonSet a/b has restarted during the health check"
+        );
+    }
+
+    #[test]
+    fn an_exemption_is_a_name_or_a_prefix() {
+        for (pattern, blocks) in [("a/b", false), ("a/*", false), ("a/", true), ("b", true)] {
+            let strategy = RolloutStrategy {
+                exempt_from_health_check: vec![pattern.to_owned()],
+                ..RolloutStrategy::default()
+            };
+            let baseline = Baseline::of(&components(Kind::DaemonSet, "up"), &strategy);
+            let problem =
+                baseline.regression(&components(Kind::DaemonSet, "down"), None, &strategy);
+            assert_eq!(problem.is_some(), blocks, "{pattern}");
+        }
+    }
+}

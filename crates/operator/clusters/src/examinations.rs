@@ -1,0 +1,172 @@
+//! Reads the components of the nodes that are being updated, which the health check compares.
+//!
+//! - [`units`]: systemd units, over SSH; [`pods`]: static Pods and those of DaemonSets
+//! - [`tests_on_node`]: starts a Pod, and connects to it and to the kubelet
+
+mod pods;
+mod tests_on_node;
+mod units;
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use futures::future::join_all;
+use kube::Client;
+use nico_api::names::MachineName;
+use nico_runtime::causes::chain;
+
+use crate::kubeconfig::Hosts;
+use crate::observed::Observed;
+use crate::observed::components::{Component, Examination};
+use crate::plan::queries::Subject;
+
+use tests_on_node::Tests;
+pub(crate) use tests_on_node::is_test_pod;
+
+/// Time for which the units of a host are reused. Reading them costs an SSH session.
+const MAX_UNITS_AGE: Duration = Duration::from_secs(3);
+
+/// Timeout for the requests to the workload cluster that one examination makes.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Time after which a node that has not started the test Pod counts as unable to, before its update.
+const BASELINE_TIMEOUT: Duration = Duration::from_secs(30);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The results that are reused for one machine.
+#[derive(Default)]
+struct Entry {
+    version: String,
+    units: Option<(Instant, Examination)>,
+    tests: Tests,
+}
+
+/// The sources from which components are read.
+#[derive(Clone, Copy)]
+pub(crate) struct Sources<'a> {
+    pub(crate) observed: &'a Observed,
+    pub(crate) hosts: &'a dyn Hosts,
+    pub(crate) workload_cluster: &'a Client,
+}
+
+/// The examinations in progress, by the cluster's UID.
+#[derive(Default)]
+pub struct Examinations(Mutex<HashMap<String, BTreeMap<MachineName, Entry>>>);
+
+impl Examinations {
+    /// Examines these machines, and deletes the test Pods of all others. With `is_baseline`, the machines are
+    /// examined in addition to the others, and their tests are waited for.
+    pub(crate) async fn run(
+        &self,
+        sources: Sources<'_>,
+        subjects: &[Subject],
+        is_baseline: bool,
+    ) -> BTreeMap<MachineName, Examination> {
+        let uid = sources.observed.uid();
+        let known = self.lock().remove(uid);
+        // An earlier process may have left Pods behind.
+        let mut has_leftovers = known.is_none();
+        let mut known = known.unwrap_or_default();
+        let mut take = |subject: &Subject| match known.remove(&subject.machine) {
+            Some(entry) if entry.version == subject.version => entry,
+            outdated => {
+                has_leftovers |= outdated.is_some();
+                Entry {
+                    version: subject.version.clone(),
+                    ..Entry::default()
+                }
+            }
+        };
+        let mut entries: Vec<_> = subjects.iter().map(|it| (it, take(it))).collect();
+        if !is_baseline {
+            has_leftovers |= !std::mem::take(&mut known).is_empty();
+        }
+        let examinations = entries.iter_mut().map(async |(subject, entry)| {
+            let examination = examine(sources, subject, entry, is_baseline).await;
+            (subject.machine.clone(), examination)
+        });
+        let examinations = join_all(examinations).await;
+        known.extend(
+            entries
+                .into_iter()
+                .map(|(it, entry)| (it.machine.clone(), entry)),
+        );
+        let versions: Vec<&str> = known.values().map(|it| it.version.as_str()).collect();
+        if has_leftovers {
+            let deletion = tests_on_node::delete_other_pods(sources.workload_cluster, &versions);
+            if let Err(error) = limited(deletion).await {
+                tracing::warn!(
+                    error,
+                    "cannot delete the test Pods of earlier health checks"
+                );
+            }
+        }
+        self.lock().insert(uid.to_owned(), known);
+        examinations.into_iter().collect()
+    }
+
+    /// Forgets a cluster.
+    pub fn forget(&self, uid: &str) {
+        self.lock().remove(uid);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<String, BTreeMap<MachineName, Entry>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+async fn examine(
+    sources: Sources<'_>,
+    subject: &Subject,
+    entry: &mut Entry,
+    is_baseline: bool,
+) -> Examination {
+    let Entry { units, tests, .. } = entry;
+    let of_host = async {
+        if let Some((_, known)) = units
+            .as_ref()
+            .filter(|(at, _)| at.elapsed() < MAX_UNITS_AGE)
+        {
+            return known.clone();
+        }
+        let machine = sources.observed.machines.get(&subject.machine);
+        let read = units::read(sources.hosts, machine.ok_or("its Machine does not exist")?).await;
+        units.insert((Instant::now(), read)).1.clone()
+    };
+    let of_node = of_node(sources.workload_cluster, subject, tests, is_baseline);
+    let (units, pods) = tokio::join!(of_host, of_node);
+    let units = units.map_err(|cause| format!("its systemd units cannot be read: {cause}"))?;
+    let pods = pods.map_err(|cause| format!("its Pods cannot be read: {cause}"))?;
+    Ok([units, pods].concat())
+}
+
+async fn of_node(
+    client: &Client,
+    subject: &Subject,
+    tests: &mut Tests,
+    is_baseline: bool,
+) -> Result<Vec<Component>, String> {
+    let Some(node) = &subject.node else {
+        return Ok(vec![]);
+    };
+    let started = Instant::now();
+    let mut is_awaited = node.has_runtime;
+    while is_awaited {
+        limited(tests.advance(client, &node.name, &subject.version)).await?;
+        is_awaited = is_baseline && tests.is_pending() && started.elapsed() < BASELINE_TIMEOUT;
+        if is_awaited {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+    let pods = limited(pods::read(client, node)).await?;
+    Ok([tests.components(), pods].concat())
+}
+
+async fn limited<T>(requests: impl Future<Output = Result<T, kube::Error>>) -> Result<T, String> {
+    match tokio::time::timeout(TIMEOUT, requests).await {
+        Ok(result) => result.map_err(|error| chain(&error)),
+        Err(_) => Err(format!("no response within {} s", TIMEOUT.as_secs())),
+    }
+}

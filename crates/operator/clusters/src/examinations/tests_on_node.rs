@@ -1,0 +1,234 @@
+//! Tests that a node can start a Pod, and that the control plane can reach that Pod and the kubelet.
+//!
+//! The test Pod needs no image. The kubelet creates its sandbox, which takes the container runtime, the pause
+//! image and the CNI plugin, before it finds that the image of the container is missing.
+
+use std::time::Duration;
+
+use http::Request;
+use k8s_openapi::api::core::v1::{Event, Pod};
+use kube::api::{DeleteParams, ListParams, PostParams};
+use kube::{Api, Client, ResourceExt};
+use nico_api::labels::TEST_POD;
+use nico_runtime::causes::chain;
+use serde_json::json;
+
+use crate::naming;
+use crate::observed::components::{Component, Kind, State};
+
+const NAMESPACE: &str = "kube-system";
+const PREFIX: &str = "nico-test-";
+
+/// A firewall that drops packets gives no answer at all.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+
+const NOT_STARTED: &str = "it has not started a test Pod yet";
+
+type Outcome = Result<(), String>;
+
+/// The results of the tests on one node. A test that has passed is not repeated.
+pub(super) struct Tests {
+    start: Outcome,
+    network: Option<Outcome>,
+    kubelet: Option<Outcome>,
+}
+
+impl Default for Tests {
+    fn default() -> Self {
+        Self {
+            start: Err(NOT_STARTED.to_owned()),
+            network: None,
+            kubelet: None,
+        }
+    }
+}
+
+impl Tests {
+    /// Whether the kubelet has neither started the Pod nor reported a failure.
+    pub(super) fn is_pending(&self) -> bool {
+        self.start.as_ref().is_err_and(|cause| cause == NOT_STARTED)
+    }
+
+    pub(super) fn components(&self) -> Vec<Component> {
+        let tests = [
+            ("pod-start", Some(&self.start)),
+            ("pod-network", self.network.as_ref()),
+            ("kubelet-api", self.kubelet.as_ref()),
+        ];
+        let component = |(name, outcome): (&str, Option<&Outcome>)| {
+            Some(Component {
+                kind: Kind::Test,
+                name: name.to_owned(),
+                state: outcome?
+                    .clone()
+                    .map_or_else(State::Down, |()| State::Up(String::new())),
+                restarted: None,
+            })
+        };
+        tests.into_iter().filter_map(component).collect()
+    }
+
+    /// Takes the next step of each test that has not passed.
+    pub(super) async fn advance(
+        &mut self,
+        client: &Client,
+        node: &str,
+        version: &str,
+    ) -> Result<(), kube::Error> {
+        let name = pod_name(version);
+        if self.network != Some(Ok(())) {
+            self.start = start(client, node, &name).await?;
+            self.network = None;
+            if self.start.is_ok() {
+                self.network = Some(connect_to_pod(client, &name).await);
+            }
+            if self.network == Some(Ok(())) {
+                delete(client, &name).await?;
+            }
+        }
+        if self.kubelet != Some(Ok(())) {
+            let response = get(client, &format!("/api/v1/nodes/{node}/proxy/healthz")).await;
+            let explain = |cause| format!("the API server cannot reach its kubelet: {cause}");
+            self.kubelet = Some(response.map_err(explain));
+        }
+        Ok(())
+    }
+}
+
+/// Whether a Pod is one of the test Pods, which a drain leaves alone.
+pub(crate) fn is_test_pod(namespace: &str, name: &str) -> bool {
+    namespace == NAMESPACE && name.starts_with(PREFIX)
+}
+
+/// Deletes all test Pods except those of these versions.
+pub(super) async fn delete_other_pods(
+    client: &Client,
+    versions: &[&str],
+) -> Result<(), kube::Error> {
+    for pod in pods(client)
+        .list_metadata(&ListParams::default().labels(TEST_POD))
+        .await?
+    {
+        if versions.iter().all(|it| pod_name(it) != pod.name_any()) {
+            delete(client, &pod.name_any()).await?;
+        }
+    }
+    Ok(())
+}
+
+fn pod_name(version: &str) -> String {
+    let hash = naming::content_hash(version);
+    format!("{PREFIX}{}", &hash[hash.len() - 12..])
+}
+
+fn pods(client: &Client) -> Api<Pod> {
+    Api::namespaced(client.clone(), NAMESPACE)
+}
+
+async fn start(client: &Client, node: &str, name: &str) -> Result<Outcome, kube::Error> {
+    let Some(pod) = pods(client).get_opt(name).await? else {
+        return match pods(client)
+            .create(&PostParams::default(), &test_pod(node, name))
+            .await
+        {
+            Ok(_) => Ok(Err(NOT_STARTED.to_owned())),
+            Err(kube::Error::Api(status)) => Ok(Err(format!(
+                "the API refuses a test Pod: {}",
+                status.message
+            ))),
+            Err(error) => Err(error),
+        };
+    };
+    let status = pod.status.clone().unwrap_or_default();
+    if status.phase.as_deref() == Some("Failed") {
+        // The kubelet never retries a Pod that it has rejected.
+        delete(client, name).await?;
+        return Ok(Err(format!(
+            "it cannot start a Pod: {}",
+            status.message.unwrap_or_default()
+        )));
+    }
+    if status.pod_ip.is_some() {
+        return Ok(Ok(()));
+    }
+    let warnings = format!(
+        "involvedObject.uid={},type=Warning",
+        pod.uid().unwrap_or_default()
+    );
+    let events = Api::<Event>::namespaced(client.clone(), NAMESPACE);
+    let mut events = events
+        .list(&ListParams::default().fields(&warnings))
+        .await?
+        .into_iter();
+    let is_about_sandbox = |it: &Event| {
+        matches!(
+            it.reason.as_deref(),
+            Some("FailedCreatePodSandBox" | "NetworkNotReady" | "FailedCreatePodContainer")
+        )
+    };
+    let cause = events.rfind(is_about_sandbox).and_then(|it| it.message);
+    Ok(Err(cause.map_or(NOT_STARTED.to_owned(), |it| {
+        format!("it cannot start a Pod: {it}")
+    })))
+}
+
+/// Nothing listens in the Pod, so a refused connection shows that packets arrive.
+async fn connect_to_pod(client: &Client, name: &str) -> Outcome {
+    match get(
+        client,
+        &format!("/api/v1/namespaces/{NAMESPACE}/pods/{name}:9/proxy/"),
+    )
+    .await
+    {
+        Err(cause) if !cause.contains("connection refused") => {
+            Err(format!("the API server cannot reach its Pods: {cause}"))
+        }
+        _ => Ok(()),
+    }
+}
+
+async fn get(client: &Client, path: &str) -> Outcome {
+    let request = Request::get(path)
+        .body(vec![])
+        .map_err(|error| chain(&error))?;
+    match tokio::time::timeout(CONNECT_TIMEOUT, client.request_text(request)).await {
+        Ok(Ok(_)) => Ok(()),
+        Ok(Err(kube::Error::Api(status))) => Err(status.message.trim().to_owned()),
+        Ok(Err(error)) => Err(chain(&error)),
+        Err(_) => Err(format!(
+            "no response within {} s",
+            CONNECT_TIMEOUT.as_secs()
+        )),
+    }
+}
+
+async fn delete(client: &Client, name: &str) -> Result<(), kube::Error> {
+    match pods(client)
+        .delete(name, &DeleteParams::default().grace_period(0))
+        .await
+    {
+        Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
+        other => other.map(drop),
+    }
+}
+
+/// A Pod that meets the Pod Security Standard `restricted`, and runs on a cordoned Node.
+fn test_pod(node: &str, name: &str) -> Pod {
+    let pod = json!({
+        "metadata": {"name": name, "labels": {TEST_POD: "true"}},
+        "spec": {
+            "nodeName": node,
+            "tolerations": [{"operator": "Exists"}],
+            "automountServiceAccountToken": false,
+            "terminationGracePeriodSeconds": 0,
+            "securityContext": {"runAsNonRoot": true, "runAsUser": 65535, "seccompProfile": {"type": "RuntimeDefault"}},
+            "containers": [{
+                "name": "none",
+                "image": "nico.invalid/none:1",
+                "imagePullPolicy": "Never",
+                "securityContext": {"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}},
+            }],
+        },
+    });
+    serde_json::from_value(pod).expect("the literal is a Pod")
+}
