@@ -87,6 +87,21 @@ forEach "k3s"
     && has "/k0s/" (environment k0s).API_KEY
     && !(environment kubeadm ? API_KEY);
 
+  "the holder hands the virtual IP over before its API server stops" =
+    let
+      handsOver = config: name: has "reload virtual-ip" (config "virtual-ip" "cp-01").systemd.services.${name}.preStop;
+    in
+    handsOver (configOf "k3s") "k3s" && handsOver rke2 "rke2-server" && handsOver k0s "k0scontroller";
+  "k3s: the traffic of Pods uses the Machine's address, and leaves an IPv6 cluster with it" =
+    has "show to 10.0.0.21 " (configOf "k3s" "virtual-ip" "w-01").systemd.services.k3s.preStart
+    && elem "--flannel-ipv6-masq" (configOf "k3s" "virtual-ipv6" "cp-01").services.k3s.extraFlags
+    && !elem "--flannel-ipv6-masq" (configOf "k3s" "virtual-ip" "cp-01").services.k3s.extraFlags;
+  "kubeadm: containerd does not depend on ZFS" =
+    (kubeadm "virtual-ip" "w-01").virtualisation.containerd.settings.plugins."io.containerd.grpc.v1.cri".containerd.snapshotter
+    == "overlayfs";
+
+  "rke2: only a node whose service answers holds the virtual IP" =
+    (rke2 "virtual-ip" "cp-01").systemd.services.virtual-ip.environment.SUPERVISOR_PORT == "9345";
   "rke2: nodes join at port 9345, whatever the port of the API is" =
     rke2Joins (rke2 "virtual-ip" "cp-01") == { }
     && rke2Joins (rke2 "changed" "cp-01") == { server = "https://10.0.0.10:9345"; }

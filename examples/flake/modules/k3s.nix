@@ -1,6 +1,7 @@
 # k3s on one node of the cluster that cluster.nix describes.
 {
   lib,
+  pkgs,
   cluster,
   node,
   ...
@@ -11,6 +12,7 @@ let
     host
     isInitNode
     port
+    usesIPv6
     withoutZone
     ;
 in
@@ -25,8 +27,8 @@ in
     tokenFile =
       if builtins.pathExists ../join-token then ../join-token else "/var/lib/nio/files/join-token";
     configPath = "/etc/rancher/k3s/config.yaml";
-    # The names and addresses that clients use to reach this API server.
     extraFlags = lib.optionals (node.role == "server") (
+      # The names and addresses that clients use to reach this API server.
       map (name: "--tls-san=${withoutZone name}") (
         lib.unique (
           [
@@ -36,8 +38,18 @@ in
           ++ lib.optional (cluster ? vip) cluster.vip
         )
       )
+      # Without it, Pods reach nothing outside the cluster.
+      ++ lib.optional usesIPv6 "--flannel-ipv6-masq"
     );
   };
+
+  # Flannel would send the traffic of Pods through the interface of the default route.
+  systemd.services.k3s.preStart = lib.mkIf hasAddress ''
+    file=/etc/rancher/k3s/config.yaml.d/00-flannel-interface.yaml
+    interface=$(${pkgs.iproute2}/bin/ip -oneline address show to ${withoutZone node.ip} | sed -n '1s/^[0-9]*: \([^ ]*\).*/\1/p')
+    rm -f $file
+    [ -z "$interface" ] || echo "flannel-iface: $interface" | install -D -m 644 /dev/stdin $file
+  '';
 
   # k3s needs these settings only on its first start. They change with the cluster's members, so
   # passing them as flags in the systemd unit would restart k3s on each change.

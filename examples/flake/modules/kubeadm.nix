@@ -17,6 +17,16 @@ let
   # Merged over the defaults in kubeadm/configuration.nix.
   settings = {
     cluster.networking = { inherit podSubnet serviceSubnet; };
+    # kubeadm mounts /etc/ssl/certs, whose links lead out of the mount. OIDC needs the public CAs.
+    cluster.apiServer.extraVolumes = [
+      {
+        name = "public-cas";
+        hostPath = "/etc/ssl/certs/ca-certificates.crt";
+        mountPath = "/etc/ssl/ca-bundle.pem";
+        pathType = "File";
+        readOnly = true;
+      }
+    ];
     kubelet.failSwapOn = false;
   };
   podSubnet = if usesIPv6 then "fd00:42::/56" else "10.244.0.0/16";
@@ -125,6 +135,8 @@ in
     settings.plugins."io.containerd.grpc.v1.cri" = {
       # Where CNI plugins that run as Pods install themselves.
       cni.bin_dir = lib.mkDefault "/opt/cni/bin";
+      # NixOS chooses `zfs` as soon as a machine has a pool, and that fails on any other file system.
+      containerd.snapshotter = lib.mkDefault "overlayfs";
       containerd.runtimes.runc = {
         runtime_type = "io.containerd.runc.v2";
         options.SystemdCgroup = true;

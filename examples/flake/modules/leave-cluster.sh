@@ -27,7 +27,8 @@ rke2)
     ;;
 k0s)
     data=/var/lib/k0s
-    directories="/run/k0s /var/lib/cni /etc/cni/net.d /opt/cni/bin /etc/k0s"
+    # Every kubelet creates /var/lib/kubelet/device-plugins, whatever its root directory is.
+    directories="/run/k0s /var/lib/cni /var/lib/kubelet /etc/cni/net.d /opt/cni/bin /etc/k0s"
     ;;
 kubeadm)
     data=/etc/kubernetes

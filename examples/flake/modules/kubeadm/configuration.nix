@@ -33,7 +33,7 @@ let
       kubeletExtraArgs = only hasAddress { node-ip = node.ip; };
     };
     timeouts = { };
-    # ClusterConfiguration. Changes to `etcd` and `dns` take effect with the next upgrade.
+    # ClusterConfiguration. `dns` can change only together with the version.
     cluster = {
       clusterName = cluster.name;
       kubernetesVersion = "@VERSION@";
@@ -53,7 +53,7 @@ let
     };
     # KubeletConfiguration.
     kubelet.authentication.x509.clientCAFile = "/etc/kubernetes/pki/ca.crt";
-    # KubeProxyConfiguration, which is used only when the cluster is created.
+    # KubeProxyConfiguration, which cannot change once the cluster exists.
     proxy = { };
     # The fields of UpgradeConfiguration that `apply` and `node` share.
     upgrade = patchDirectory;
@@ -125,6 +125,9 @@ let
       apiVersion = "kubeproxy.config.k8s.io/v1alpha1";
       kind = "KubeProxyConfiguration";
     };
+    # node.sh compares these parts with what it has applied.
+    "dns.json" = only isControlPlane (final.cluster.dns or { });
+    "etcd.json" = only isControlPlane (final.cluster.etcd or { });
     "upgrade.json" = kubeadm "UpgradeConfiguration" {
       apply = final.upgrade;
       node = final.upgrade;

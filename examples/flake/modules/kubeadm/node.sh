@@ -14,6 +14,7 @@ etc=/etc/kubeadm
 # What has been applied. `kubeadm reset` removes this directory.
 state=/var/lib/kubelet/kubeadm
 run=/run/kubeadm
+manifests=/etc/kubernetes/manifests
 configuration=$run/configuration.yaml
 # For kubectl's cache.
 export HOME=$run
@@ -28,11 +29,11 @@ admin() { kubectl --kubeconfig /etc/kubernetes/admin.conf "$@"; }
 
 # The version of this node's static Pods, or VERSION if it has none.
 running_version() {
-    sed -n 's/.* image: .*:v\([0-9.]*\).*/\1/p' /etc/kubernetes/manifests/kube-apiserver.yaml \
+    sed -n 's/.* image: .*:v\([0-9.]*\).*/\1/p' $manifests/kube-apiserver.yaml \
         2>/dev/null || echo "$VERSION"
 }
 
-# The inputs of the two parts that are configured separately.
+# The inputs of the parts that are configured separately.
 kubelet_inputs() { cat $etc/init.json $etc/patches/kubelet* /etc/systemd/system/kubelet.service; }
 control_plane_inputs() {
     cat $etc/init.json $etc/cluster.json
@@ -40,6 +41,9 @@ control_plane_inputs() {
         case ${patch##*/} in kubelet*) ;; *) cat "$patch" ;; esac
     done
 }
+etcd_inputs() { cat $etc/etcd.json $etc/patches/etcd* 2>/dev/null || true; }
+dns_inputs() { cat $etc/dns.json; }
+proxy_inputs() { cat $etc/proxy.json; }
 record() { "$1_inputs" >"$state/$1"; }
 has_changed() { [ "$("$1_inputs")" != "$(cat "$state/$1" 2>/dev/null)" ]; }
 
@@ -92,6 +96,25 @@ join() {
     run_or_resume join
 }
 
+# Moves the virtual IP to another node before this one's API server goes down.
+hand_over() { ! systemctl --quiet is-active virtual-ip || systemctl reload virtual-ip || true; }
+
+# The kubelet reads every file in the directory, and may prefer a copy to the manifest that kubeadm writes.
+refuse_copies_of_manifests() {
+    for name in etcd kube-apiserver kube-controller-manager kube-scheduler; do
+        if copy=$(grep -lsx "  name: $name" $manifests/* | grep -vxF $manifests/$name.yaml); then
+            fail "$copy is a second manifest of $name, and may replace the real one; move it out of $manifests"
+        fi
+    done
+}
+
+# These settings belong to the whole cluster, so a bad one could not be stopped at the first node.
+refuse_change() {
+    [ ! -e "$state/$1" ] || ! has_changed "$1" ||
+        fail "kubeadm cannot change the setting '$1' of a running cluster; set it back, and edit $2 in kube-system instead"
+    record "$1"
+}
+
 # NICO updates one control plane at a time, and the first one upgrades the cluster.
 upgrade() {
     # After a reboot into the new system, the new kubelet starts with the old flags. Kubernetes 1.35
@@ -104,7 +127,8 @@ upgrade() {
         sleep 2
     done
     cluster=$(echo "$cluster" | sed -n 's/^kubernetesVersion: v//p')
-    rm -f $state/kubelet
+    rm -f $state/kubelet $state/dns
+    hand_over
     if is_control_plane && is_older "$cluster" "$VERSION"; then
         admin wait nodes --selector node-role.kubernetes.io/control-plane --for condition=Ready --timeout 2m
         kubeadm upgrade apply "v$VERSION" --yes --config $etc/upgrade.json
@@ -116,11 +140,32 @@ upgrade() {
 
 # The kubelet restarts the Pods whose manifests have changed; NICO finds out whether they work.
 configure_control_plane() {
+    hand_over
     rm -f /etc/kubernetes/pki/apiserver.crt /etc/kubernetes/pki/apiserver.key
     kubeadm init phase certs apiserver --config $configuration
     kubeadm init phase control-plane all --config $configuration
     # Joins and upgrades read the settings from the cluster.
     kubeadm init phase upload-config kubeadm --config $configuration
+}
+
+# kubeadm writes the manifest of a new cluster, with its own version of etcd. The member keeps its
+# peers, and its image unless the settings name one.
+configure_etcd() {
+    manifest=$manifests/etcd.yaml
+    [ -e $manifest ] || return 0
+    rm -rf $run/etcd
+    mkdir $run/etcd
+    KUBEADM_INIT_DRYRUN_DIR=$run/etcd kubeadm init phase etcd local --dry-run --config $configuration >/dev/null
+    new=$(find $run/etcd -name etcd.yaml)
+    grep -e '- --initial-cluster' $manifest >$run/etcd/peers
+    sed -i -e "/- --initial-advertise-peer-urls=/r $run/etcd/peers" -e '/- --initial-cluster/d' "$new"
+    grep -q '"image\(Tag\|Repository\)"' $etc/etcd.json ||
+        sed -i "s|^    image: .*|$(grep -m 1 '^    image: ' $manifest)|" "$new"
+    [ "$(sort "$new")" != "$(sort $manifest)" ] || return 0
+    hand_over
+    # The kubelet ignores a name that starts with a dot.
+    install -m 600 "$new" $manifests/.etcd.yaml
+    mv $manifests/.etcd.yaml $manifest
 }
 
 configure_kubelet() { kubeadm init phase kubelet-start --config $configuration; }
@@ -134,7 +179,7 @@ configure() {
     record "$1"
 }
 
-mkdir -p $state /etc/kubernetes/manifests
+mkdir -p $state $manifests
 [ -d $run ] || mkdir -m 700 $run
 exec 9>$run/lock
 flock 9
@@ -161,11 +206,19 @@ endpoint=$(sed 's/.*"controlPlaneEndpoint":"\([^"]*\)".*/\1/' $etc/cluster.json)
 # A control plane joins with the cluster's version, which may be older than its own.
 [ -s $state/version ] || running_version >$state/version
 applied=$(cat $state/version)
+if is_control_plane; then
+    refuse_change proxy "the ConfigMap kube-proxy"
+    if has_changed control_plane || is_older "$applied" "$VERSION"; then refuse_copies_of_manifests; fi
+fi
 if is_older "$applied" "$VERSION"; then
     upgrade
 elif [ "$applied" != "$VERSION" ] && is_control_plane; then
     echo "kubeadm cannot downgrade: the control plane stays at $applied, and only the kubelet returns to $VERSION"
 fi
-if is_control_plane; then configure control_plane; fi
+if is_control_plane; then
+    is_older "$VERSION" "$applied" || refuse_change dns "the Deployment coredns"
+    configure etcd
+    configure control_plane
+fi
 configure kubelet
 rm -f $state/unfinished

@@ -5,7 +5,8 @@
 # Environment:
 #   VIRTUAL_IP  the address
 #   CHECK       the path of check.sh
-#   INTERFACE   optional; by default the interface whose subnet contains the address
+#   HAND_OVER   the path of hand-over.sh
+#   INTERFACE   optional; by default the interface with the smallest subnet that contains the address
 #   ROUTER_ID   optional, 1 to 255; by default derived from the end of the address. No other VRRP
 #               router in the network may use the same.
 set -eu
@@ -16,7 +17,8 @@ case $VIRTUAL_IP in
 esac
 : "${ROUTER_ID:=$(((number + 254) % 255 + 1))}"
 : "${INTERFACE:=$(ip -oneline $family route show match "$VIRTUAL_IP" |
-    sed -n '/^default/d; / via /d; s/.* dev \([^ ]*\).*/\1/p' | head -n 1)}"
+    sed -n '/ via /d; s,^[^ ]*/\([0-9]*\) dev \([^ ]*\).*,\1 \2,p' |
+    sort --stable --key 1,1nr | sed -n '1s/.* //p')}"
 if [ -z "$INTERFACE" ]; then
     echo "the virtual IP $VIRTUAL_IP is not in a subnet of this machine; choose one that is, or set INTERFACE" >&2
     exit 1
@@ -34,7 +36,14 @@ while read -r _ _ state _; do
     -4MASTER) ip address change "$VIRTUAL_IP/32" dev "$INTERFACE" preferred_lft 0 ;;
     -4BACKUP | -4FAULT) ip address delete "$VIRTUAL_IP/32" dev "$INTERFACE" 2>/dev/null ;;
     esac || true
+    [ "$state" != MASTER ] || sh "$HAND_OVER" --clean-up
+    # NICO and hand-over.sh read this.
+    echo "$state" >"$directory/state"
 done <"$directory/events" &
+
+# With equal priorities, two nodes would take the address at the same moment.
+priority=$(uname -n | cksum | cut -d ' ' -f 1)
+priority=$((priority % 200 + 54))
 
 cat >"$directory/keepalived.conf" <<END
 global_defs {
@@ -56,9 +65,16 @@ vrrp_script api_server {
     init_fail
 }
 
+track_file yield {
+    file $directory/yield
+    weight 0
+    init_file 0 overwrite
+}
+
 vrrp_instance kubernetes {
     interface $INTERFACE
     virtual_router_id $ROUTER_ID
+    priority $priority
     # A holder that is silent for about two seconds is replaced.
     advert_int 0.5
     # Each move breaks connections, so a node that returns does not take the address back.
@@ -69,6 +85,9 @@ vrrp_instance kubernetes {
     }
     track_script {
         api_server
+    }
+    track_file {
+        yield
     }
 }
 END

@@ -9,6 +9,8 @@ else
   bin=/var/lib/rancher/$1/data/current/bin run=/run/k3s kubelet=/var/lib/kubelet bridge=cni0
 fi
 mkdir -p "$bin" "$run/containerd" /var/lib/cni/networks
+# This path does not follow the kubelet's root directory.
+mkdir -p /var/lib/kubelet/device-plugins
 
 # As the real one has it: the shim is found by its path.
 shim=$bin/containerd-shim-runc-v2

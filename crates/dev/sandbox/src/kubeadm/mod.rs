@@ -46,6 +46,7 @@ const FLAKE: &[(&str, &str)] = &[
     module!("kubeadm/node.sh"),
     module!("leave-cluster.sh"),
     module!("virtual-ip/check.sh"),
+    module!("virtual-ip/hand-over.sh"),
     module!("virtual-ip/keepalived.sh"),
 ];
 

@@ -31,6 +31,12 @@ stop_static_pods() {
   done
 }
 
+stop_control_plane() {
+  # The API server needs etcd to shut down cleanly.
+  stop_static_pods kube-apiserver kube-controller-manager kube-scheduler
+  stop_static_pods etcd
+}
+
 restart_kubernetes() {
   delegate restart 540
   detect_distribution
@@ -50,10 +56,11 @@ restart_kubernetes() {
     done
   fi
   [ $# != 0 ] || fail "cannot restart Kubernetes: none of its services is in use ($units)"
+  # The generated flake moves the virtual IP to another node for this.
+  ! has_unit virtual-ip || systemctl reload virtual-ip 2>/dev/null
+  [ "$distribution" != rke2 ] || manifests=$root/var/lib/rancher/rke2/agent/pod-manifests
+  # RKE2 starts only once its static Pods work, and leaves them running if their manifests are unchanged.
+  [ "$distribution" != rke2 ] || stop_control_plane
   systemctl restart "$@" || fail "cannot restart Kubernetes: systemctl restart $* failed"
-  if [ "$distribution" = kubeadm ]; then
-    # The API server needs etcd to shut down cleanly.
-    stop_static_pods kube-apiserver kube-controller-manager kube-scheduler
-    stop_static_pods etcd
-  fi
+  [ "$distribution" != kubeadm ] || stop_control_plane
 }

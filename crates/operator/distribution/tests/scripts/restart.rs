@@ -1,6 +1,5 @@
 //! Restarts, with a fake `systemctl`.
 
-use std::fs;
 use std::os::unix::fs::symlink;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{Child, Command};
@@ -64,16 +63,17 @@ impl Drop for Process {
 }
 
 #[test]
-fn kubeadm_restarts_its_static_pods_and_no_other_pods() {
-    let host = Host::with_unit(Kubeadm);
+fn kubeadm_and_rke2_restart_their_static_pods_and_no_other_pods() {
+    restarts_static_pods(Kubeadm, "/etc/kubernetes/manifests");
+    restarts_static_pods(Rke2, "/var/lib/rancher/rke2/agent/pod-manifests");
+}
+
+fn restarts_static_pods(distribution: Distribution, manifests: &str) {
+    let host = Host::with_unit(distribution);
     host.fake("systemctl", SYSTEMCTL);
     symlink("host", host.path("/proc/1/ns/net")).unwrap();
     for component in ["etcd", "kube-controller-manager"] {
-        fs::write(
-            host.path(&format!("/etc/kubernetes/manifests/{component}.yaml")),
-            "",
-        )
-        .unwrap();
+        host.write(&format!("{manifests}/{component}.yaml"), "");
     }
     let static_pods = ["etcd", "kube-controller"].map(|name| Process::start(&host, name, "host"));
     let mut other = Process::start(&host, "etcd", "pod");

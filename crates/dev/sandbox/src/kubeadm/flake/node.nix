@@ -42,6 +42,21 @@ let
     touch /var/lib/containerd/imported
   '';
 
+  containerd = ''
+    version = 2
+
+    [plugins."io.containerd.grpc.v1.cri"]
+    sandbox_image = "localhost/sandbox/pause:3.10"
+    # Lowering the OOM score needs CAP_SYS_RESOURCE, and AppArmor profiles belong to the whole machine.
+    restrict_oom_score_adj = true
+    disable_apparmor = true
+    cni.bin_dir = "/opt/cni/bin"
+
+    [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
+    runtime_type = "io.containerd.runc.v2"
+    base_runtime_spec = "/run/base-spec.json"
+  '';
+
   kubelet = ''
     [Unit]
     Description=kubelet
@@ -80,7 +95,10 @@ let
 
     [Service]
     Environment=PATH=${path} VIRTUAL_IP=${cluster.vip} CHECK=${./modules/virtual-ip/check.sh}
+    Environment=HAND_OVER=${./modules/virtual-ip/hand-over.sh}
     ExecStart=/bin/sh ${./modules/virtual-ip/keepalived.sh}
+    ExecReload=/bin/sh ${./modules/virtual-ip/hand-over.sh}
+    ExecStop=/bin/sh ${./modules/virtual-ip/hand-over.sh}
     Restart=always
     RestartSec=2
     RuntimeDirectory=virtual-ip
@@ -95,6 +113,7 @@ in
     "containerd.service" = unit ''
       [Unit]
       Description=containerd
+      X-Restart-Triggers=${builtins.hashString "sha256" containerd}
 
       [Service]
       Type=notify
@@ -166,19 +185,6 @@ in
       ];
     };
 
-    "containerd/config.toml" = ''
-      version = 2
-
-      [plugins."io.containerd.grpc.v1.cri"]
-      sandbox_image = "localhost/sandbox/pause:3.10"
-      # Lowering the OOM score needs CAP_SYS_RESOURCE, and AppArmor profiles belong to the whole machine.
-      restrict_oom_score_adj = true
-      disable_apparmor = true
-      cni.bin_dir = "/opt/cni/bin"
-
-      [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
-      runtime_type = "io.containerd.runc.v2"
-      base_runtime_spec = "/run/base-spec.json"
-    '';
+    "containerd/config.toml" = containerd;
   };
 }

@@ -15,12 +15,14 @@
           let
             inherit (service) environment serviceConfig;
             variables = map (name: "${name}=${environment.${name}}") (builtins.attrNames environment);
-            shell = self.legacyPackages.${platform}.runtimeShell;
+            command = builtins.replaceStrings [ self.legacyPackages.${platform}.runtimeShell ] [ "/bin/sh" ];
           in
           ''
             [Service]
             Environment=PATH=/usr/sbin:/usr/bin:/sbin:/bin ${toString variables}
-            ExecStart=${builtins.replaceStrings [ shell ] [ "/bin/sh" ] serviceConfig.ExecStart}
+            ExecStart=${command serviceConfig.ExecStart}
+            ExecReload=${command serviceConfig.ExecReload}
+            ExecStop=${command serviceConfig.ExecStop}
             Restart=${serviceConfig.Restart}
             RestartSec=${toString serviceConfig.RestartSec}
             RuntimeDirectory=${serviceConfig.RuntimeDirectory}
@@ -40,7 +42,10 @@
             token = k3s.tokenFile;
           };
           # Among the module's flags is the virtual IP for the API server's certificate.
-          withFlags = builtins.replaceStrings [ " --token-file" ] [ " ${toString k3s.extraFlags} --token-file" ];
+          withFlags =
+            builtins.replaceStrings
+              [ " --token-file" "[Service]\n" ]
+              [ " ${toString k3s.extraFlags} --token-file" "[Service]\nExecStop=/bin/sh -c '${services.k3s.preStop}'\n" ];
           k3sUnits = builtins.mapAttrs (_: unit: unit // { text = withFlags unit.text; }) service.units;
           inherit (config.systemd) services;
         in

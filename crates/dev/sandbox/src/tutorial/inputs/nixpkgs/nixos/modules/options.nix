@@ -167,6 +167,7 @@ in
       environment = set (types.nullOr (types.either types.str types.path));
       path = list (types.either types.package types.str);
       preStart = withDefault types.lines "";
+      preStop = withDefault types.lines "";
       restartIfChanged = withDefault types.bool true;
       restartTriggers = list types.anything;
       script = withDefault types.lines "";
