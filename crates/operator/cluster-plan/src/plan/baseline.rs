@@ -10,6 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::observed::components::{Component, Kind, State};
 
+use super::health_check::HealthCheck;
+use super::readiness::MachineState;
+
 /// A check takes up to two Lease renewals longer than `minHealthyTime`.
 const LEASE_DELAYS: Duration = Duration::from_secs(20);
 
@@ -26,8 +29,49 @@ pub struct Baseline {
     broken: BTreeSet<String>,
 }
 
+/// The baseline for an update that starts now.
+pub(super) fn for_update(machine: &MachineState, strategy: &RolloutStrategy) -> Option<Baseline> {
+    // What an unfinished update has broken is no excuse for the next one.
+    if machine.awaits_health_check() {
+        return machine.annotations.health_check.before.clone();
+    }
+    let components = machine.host.components.as_ref()?.as_ref().ok()?;
+    machine
+        .is_comparable()
+        .then(|| Baseline::of(components, strategy))
+}
+
+/// The reason why the baseline of a serving machine cannot be read.
+pub(super) fn error(machine: &MachineState) -> Option<String> {
+    let cause = machine.host.components.as_ref()?.as_ref().err()?;
+    machine.is_comparable().then(|| cause.clone())
+}
+
+/// The current runs of the components that a check compares.
+pub(super) fn runs(
+    machine: &MachineState,
+    check: &HealthCheck,
+    strategy: &RolloutStrategy,
+) -> Option<Runs> {
+    let components = machine.host.components.as_ref()?.as_ref().ok()?;
+    Some(check.before.as_ref()?.runs(components, strategy))
+}
+
+/// The way in which a machine is worse than before its update.
+pub(super) fn regression(
+    machine: &MachineState,
+    check: &HealthCheck,
+    strategy: &RolloutStrategy,
+) -> Option<String> {
+    let before = check.before.as_ref()?;
+    match machine.host.components.as_ref()? {
+        Ok(components) => before.regression(components, check.runs.as_ref(), strategy),
+        Err(cause) => Some(cause.clone()),
+    }
+}
+
 impl Baseline {
-    pub(super) fn of(components: &[Component], strategy: &RolloutStrategy) -> Self {
+    fn of(components: &[Component], strategy: &RolloutStrategy) -> Self {
         let needed = Duration::from(strategy.min_healthy_time) + LEASE_DELAYS;
         let mut baseline = Self::default();
         for component in components {
@@ -57,7 +101,7 @@ impl Baseline {
     }
 
     /// The runs that must last for the node to pass.
-    pub(super) fn runs(&self, components: &[Component], strategy: &RolloutStrategy) -> Runs {
+    fn runs(&self, components: &[Component], strategy: &RolloutStrategy) -> Runs {
         let run = |it: &Component| match &it.state {
             State::Up(run) => Some((it.name.clone(), run.clone())),
             State::Stopped | State::Down(_) => None,
@@ -68,7 +112,7 @@ impl Baseline {
     }
 
     /// The likeliest cause if the node is worse than before. `runs` are those since it became healthy.
-    pub(super) fn regression(
+    fn regression(
         &self,
         components: &[Component],
         runs: Option<&Runs>,

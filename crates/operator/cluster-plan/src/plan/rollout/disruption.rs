@@ -4,6 +4,7 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use nico_api::kubernetes_cluster::Change;
 use nico_api::labels::PERMIT_EXPIRES;
 
+use crate::plan::baseline;
 use crate::plan::disruptive_operation::Operation;
 use crate::plan::etcd::Peer;
 use crate::plan::facts::Truth::{No, Yes};
@@ -12,7 +13,7 @@ use crate::plan::readiness::MachineState;
 use super::blocker::{Blocker, after, names};
 use super::cluster::{ClusterState, RolloutNode};
 use super::input::Leaving;
-use super::{health, join_rules, outage, removal_rules, restart_rules, skew};
+use super::{join_rules, outage, removal_rules, restart_rules, skew};
 
 /// Proof that a disruption has passed the check. It expires, because the cluster's health may change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,7 +85,7 @@ pub(super) fn check(
             let unstaged = names(cluster.that(RolloutNode::blocks_staging));
             blockers.extend(unstaged.map(Blocker::OthersNotStaged));
             blockers.extend(join_rules::earlier_installation(cluster, machine));
-            blockers.extend(health::unexamined(machine));
+            blockers.extend(baseline::error(machine).map(Blocker::StateUnknown));
             blockers.extend(outage::nothing_to_join(input, machine));
             blockers.extend(outage::unverified_commit(input, machine));
             blockers.extend(operation_on(machine));

@@ -47,13 +47,9 @@ fn of_change(
         RebootPolicy::Never => Duration::ZERO,
     };
     let limit = Duration::from(input.strategy.node_ready_timeout) + boot;
-    let is_activating = machine
-        .progress()
-        .is_some_and(|it| it.step == Some(Step::Activate));
-    let grace = if is_activating {
-        HOST_ROLLBACK
-    } else {
-        Duration::ZERO
+    let grace = match machine.progress().and_then(|it| it.step) {
+        Some(Step::Activate) => HOST_ROLLBACK,
+        _ => Duration::ZERO,
     };
     if !has_elapsed(since, limit + grace, input.now) {
         return None;

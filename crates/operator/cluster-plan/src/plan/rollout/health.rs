@@ -4,7 +4,7 @@ use nico_api::kubernetes_cluster::Change;
 
 use crate::action::Action;
 use crate::observed::Workload;
-use crate::plan::baseline::Baseline;
+use crate::plan::baseline;
 use crate::plan::etcd::Peer;
 use crate::plan::facts::Truth::{No, Unknown};
 use crate::plan::health_check::{HealthCheck, Phase, Sample};
@@ -32,29 +32,12 @@ pub(super) fn check_for(input: &RolloutInput<'_>, machine: &MachineState) -> Hea
         true => (None, Phase::Passed),
         false => (kubelet_version, Phase::Pending),
     };
-    let before = match &machine.host.components {
-        _ if is_untouched => None,
-        // What an unfinished update has broken is no excuse for the next one.
-        _ if machine.awaits_health_check() => machine.annotations.health_check.before.clone(),
-        Some(Ok(components)) if machine.is_comparable() => {
-            Some(Baseline::of(components, input.strategy))
-        }
-        Some(_) | None => None,
-    };
     HealthCheck {
         kubelet_version,
-        before,
+        before: baseline::for_update(machine, input.strategy).filter(|_| !is_untouched),
         phase,
         ..HealthCheck::default()
     }
-}
-
-/// Blocks the update of a serving machine whose baseline cannot be read.
-pub(super) fn unexamined(machine: &MachineState) -> Option<Blocker> {
-    let cause = machine.host.components.as_ref()?.as_ref().err()?;
-    machine
-        .is_comparable()
-        .then(|| Blocker::StateUnknown(cause.clone()))
 }
 
 /// Stores the progress of every running health check.
@@ -116,11 +99,9 @@ pub(super) fn progress(
         check.phase
     };
     let is_healthy = matches!(phase, Phase::Healthy { .. });
-    let components = machine.host.components.iter().flatten().next();
-    let compared = check.before.as_ref().zip(components).filter(|_| is_healthy);
     (phase != check.phase).then(|| HealthCheck {
         boot_id: boot_id.filter(|_| is_healthy),
-        runs: compared.map(|(before, components)| before.runs(components, input.strategy)),
+        runs: baseline::runs(machine, check, input.strategy).filter(|_| is_healthy),
         phase,
         ..check.clone()
     })
@@ -168,20 +149,7 @@ pub(super) fn problem(
     };
     let etcd = input.peer_of(machine).and_then(Peer::describe_problem);
     etcd.or_else(version)
-        .or_else(|| regression(input, machine, check))
-}
-
-/// The way in which the node is worse than before its update.
-fn regression(
-    input: &RolloutInput<'_>,
-    machine: &MachineState,
-    check: &HealthCheck,
-) -> Option<String> {
-    let before = check.before.as_ref()?;
-    match machine.host.components.as_ref()? {
-        Ok(components) => before.regression(components, check.runs.as_ref(), input.strategy),
-        Err(cause) => Some(cause.clone()),
-    }
+        .or_else(|| baseline::regression(machine, check, input.strategy))
 }
 
 /// The step that a machine is waiting for after its activation has started.
