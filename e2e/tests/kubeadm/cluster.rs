@@ -68,6 +68,11 @@ pub async fn form(lab: &Lab) -> Result<()> {
 /// Pushes settings, has the operator look at once, and returns the commit.
 pub async fn push(lab: &Lab, settings: &Settings, message: &str) -> Result<String> {
     let commit = settings.commit(lab.stack.sandbox().repository(), message)?;
+    announce(lab, commit).await
+}
+
+/// Has the operator look for a commit at once, and returns that commit.
+pub async fn announce(lab: &Lab, commit: String) -> Result<String> {
     patch(
         lab,
         &json!({"metadata": {"annotations": {labels::RECONCILE_AT: commit}}}),
@@ -87,16 +92,21 @@ pub async fn patch(lab: &Lab, patch: &Value) -> Result<()> {
 /// Pushes settings and waits until every node runs them.
 pub async fn roll_out(lab: &Lab, settings: &Settings, message: &str) -> Result<()> {
     let commit = push(lab, settings, message).await?;
+    wait_for_success(lab, &commit, message).await
+}
+
+/// Waits until every node runs a commit.
+pub async fn wait_for_success(lab: &Lab, commit: &str, message: &str) -> Result<()> {
     let status = wait_for(lab, message, |status| {
         let is_current = status
             .revision
             .as_ref()
             .is_some_and(|it| it.commit == commit);
-        is_current && is_settled(status) || has_failed(status, &commit)
+        is_current && is_settled(status) || has_failed(status, commit)
     })
     .await?;
     ensure!(
-        !has_failed(&status, &commit),
+        !has_failed(&status, commit),
         "the rollout stopped: {:?}",
         status.rollout
     );

@@ -1,5 +1,7 @@
 //! Long scenarios on real Kubernetes. They are ignored unless `./scripts/test --long` runs them.
 
+mod bad_commits;
+mod clients;
 mod cluster;
 mod credentials;
 mod lifecycle;

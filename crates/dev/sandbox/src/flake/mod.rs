@@ -118,6 +118,15 @@ impl Repository {
         Ok(fs::write(&path, content).map_err(file_error("write", &path))?)
     }
 
+    /// Reads a file beside `flake.nix` in the working tree.
+    ///
+    /// # Errors
+    /// When the file cannot be read.
+    pub fn read(&self, path: &str) -> Result<String, RepositoryError> {
+        let path = self.directory.join(SUBDIRECTORY).join(path);
+        Ok(fs::read_to_string(&path).map_err(file_error("read", &path))?)
+    }
+
     /// Gives a file beside `flake.nix` the content that it had at first.
     ///
     /// # Errors

@@ -1,0 +1,100 @@
+//! Clients that send 20 requests a second, and count those that fail.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use k8s_openapi::jiff::Timestamp;
+use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::{Client, Config};
+use nico_e2e::Lab;
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::cluster::kubectl;
+
+/// The gap that an unplanned move of the virtual IP causes would exceed this.
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The requests since the start.
+#[derive(Clone, Debug, Default)]
+pub struct Count {
+    pub sent: u32,
+    pub failed: u32,
+    pub last_error: String,
+}
+
+/// A client of the API at the virtual IP. Each request has its own connection, and is not retried.
+pub struct ApiClient {
+    count: Arc<Mutex<Count>>,
+    _task: AbortOnDropHandle<()>,
+}
+
+impl ApiClient {
+    pub async fn start(lab: &Lab) -> Result<Self> {
+        let kubeconfig = Kubeconfig::read_from(lab.kubectl.directory().join("home.kubeconfig"))?;
+        let config =
+            Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await?;
+        let count = Arc::new(Mutex::new(Count::default()));
+        let shared = count.clone();
+        let task = tokio::spawn(async move {
+            let mut ticks = tokio::time::interval(Duration::from_millis(50));
+            loop {
+                ticks.tick().await;
+                let (config, count) = (config.clone(), shared.clone());
+                tokio::spawn(async move {
+                    let request = async { Client::try_from(config)?.apiserver_version().await };
+                    let response =
+                        async { anyhow::Ok(tokio::time::timeout(TIMEOUT, request).await??) }.await;
+                    let mut count = count.lock().unwrap_or_else(PoisonError::into_inner);
+                    count.sent += 1;
+                    if let Err(error) = response {
+                        count.failed += 1;
+                        count.last_error = format!("{}: {error:#}", Timestamp::now());
+                    }
+                });
+            }
+        });
+        Ok(Self {
+            count,
+            _task: AbortOnDropHandle::new(task),
+        })
+    }
+
+    pub fn count(&self) -> Count {
+        self.count
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
+    }
+}
+
+/// Makes the workload's client of the Service faster.
+pub async fn speed_up_service_client(lab: &Lab) -> Result<()> {
+    let workload = nico_sandbox::kubeadm::WORKLOAD.replace("while sleep 0.2", "while sleep 0.04");
+    std::fs::write(lab.kubectl.directory().join("web.yaml"), workload)?;
+    kubectl(lab, &["apply", "-f", "web.yaml"]).await?;
+    kubectl(
+        lab,
+        &["rollout", "status", "daemonset/client", "--timeout=3m"],
+    )
+    .await?;
+    Ok(())
+}
+
+pub async fn count_of_service_client(lab: &Lab) -> Result<Count> {
+    let line = nico_e2e::eventually("the client's log", async || {
+        Ok(Some(
+            kubectl(lab, &["logs", "daemonset/client", "--tail=1"]).await?,
+        ))
+    });
+    let line = line.await?;
+    let number = |position| line.split(' ').nth(position)?.parse().ok();
+    let (sent, failed) = number(0)
+        .zip(number(2))
+        .with_context(|| format!("the client logs: {line}"))?;
+    Ok(Count {
+        sent,
+        failed,
+        last_error: line.trim().to_owned(),
+    })
+}
