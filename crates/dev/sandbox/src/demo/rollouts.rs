@@ -69,8 +69,10 @@ impl Narrator {
         self.terminal.command(&format!(
             "$EDITOR settings.nix    # kubeletFlags = [ \"{MAX_PODS}\" ];"
         ));
-        self.roll_out(stack, &settings, "Allow 64 Pods on a node")
+        let commit = self
+            .push(stack, &settings, "Allow 64 Pods on a node")
             .await?;
+        self.follow_rollout(stack, &commit).await?;
         self.check_max_pods(stack).await?;
         self.check_client(stack).await?;
         self.terminal.done(
@@ -84,13 +86,13 @@ impl Narrator {
         self.routine(&stack.kubectl(), &[&PATCH[..], &[timeout]].concat())
             .await?;
         self.stop_bad_commit(stack, settings.clone()).await?;
-        self.roll_out(stack, &settings, "Revert the flag").await?;
-        // With `--keep`, the user's own rollouts may need longer.
+        let revert = self.push(stack, &settings, "Revert the flag").await?;
+        // The revert needs the default, because the kubelet reconnects to its API server with a backoff.
+        // Before the push, this change would retry the bad commit.
         let default = r#"{"spec":{"rollout":{"nodeReadyTimeout":null}}}"#;
-        stack
-            .kubectl()
-            .run(&[&PATCH[..], &[default]].concat())
+        self.routine(&stack.kubectl(), &[&PATCH[..], &[default]].concat())
             .await?;
+        self.follow_rollout(stack, &revert).await?;
         self.check_client(stack).await?;
         self.terminal.done(
             begun.elapsed(),
@@ -149,17 +151,11 @@ impl Narrator {
         Ok(())
     }
 
-    /// Pushes a commit and waits until every node runs it.
-    async fn roll_out(
-        &mut self,
-        stack: &Stack,
-        settings: &Settings,
-        message: &str,
-    ) -> Result<(), DemoError> {
+    /// Waits until every node runs a commit.
+    async fn follow_rollout(&mut self, stack: &Stack, commit: &str) -> Result<(), DemoError> {
         let client = stack.client().await?;
-        let commit = self.push(stack, settings, message).await?;
         match self
-            .with_view(&client, Instant::now(), outcome(&client, &commit))
+            .with_view(&client, Instant::now(), outcome(&client, commit))
             .await??
         {
             Outcome::Finished => Ok(()),
