@@ -18,7 +18,7 @@ use nico_runtime::causes::chain;
 
 use crate::kubeconfig::Hosts;
 use crate::observed::Observed;
-use crate::observed::components::{Component, Examination};
+use crate::observed::components::{Component, Examination, State};
 use crate::plan::queries::Subject;
 
 use tests_on_node::Tests;
@@ -160,8 +160,19 @@ async fn of_node(
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
+    let tests = tests.components();
+    for test in tests.iter().filter(|_| is_baseline) {
+        if let State::Down(cause) = &test.state {
+            tracing::warn!(
+                node = node.name,
+                test = test.name,
+                cause,
+                "the health check skips a test that fails before the update"
+            );
+        }
+    }
     let pods = limited(pods::read(client, node)).await?;
-    Ok([tests.components(), pods].concat())
+    Ok([tests, pods].concat())
 }
 
 async fn limited<T>(requests: impl Future<Output = Result<T, kube::Error>>) -> Result<T, String> {

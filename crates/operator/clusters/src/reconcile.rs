@@ -88,7 +88,8 @@ impl Reconciler {
         Ok(Some(plan.requeue_after))
     }
 
-    /// Observes the cluster and computes a plan. A node is examined before the plan activates it. If the plan changes a control plane node and is based on
+    /// Observes the cluster and computes a plan. If the plan activates a serving node, that node is examined
+    /// first, and the plan is recomputed. If the plan changes a control plane node and is based on
     /// inspections that were cached before `started`, the hosts are inspected again and the plan is
     /// recomputed. For any other plan, such as a decision to wait, cached inspections are sufficient.
     async fn plan(

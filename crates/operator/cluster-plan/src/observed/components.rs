@@ -34,11 +34,11 @@ pub enum Kind {
 /// The state of a component.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum State {
-    /// It works. The text identifies this run, and changes with each restart.
+    /// The component works. The text identifies this run, and changes with each restart.
     Up(String),
     /// A unit is inactive without an error, which is normal for many.
     Stopped,
-    /// It does not work. The text follows the component's name in a sentence.
+    /// The component does not work. The text follows its name in a sentence.
     Down(String),
 }
 

@@ -177,7 +177,7 @@ impl Subject {
 }
 
 /// The machines whose health check compares components. Also those that are being drained for an update, so that
-/// their baseline is at hand when the drain ends.
+/// their baseline is available when the drain ends.
 pub fn machines_to_examine(observed: &Observed) -> Vec<Subject> {
     let inventory = Inventory::of(observed);
     let is_examined = |view: &MachineView<'_>| {

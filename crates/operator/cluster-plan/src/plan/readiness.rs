@@ -124,7 +124,7 @@ impl MachineState {
     }
 
     /// Whether the machine's components can be the baseline of its next health check. On a machine that needs
-    /// repair, their state is stale or worth nothing, and the repair must not wait for it.
+    /// repair, their state is stale or already broken, and the repair must not wait for it.
     pub(super) fn is_comparable(&self) -> bool {
         self.facts.serves == Truth::Yes && self.runs_configuration()
     }

@@ -67,8 +67,8 @@ impl Hosts {
         self
     }
 
-    /// Returns the problem if another cluster in the subnet takes part in the same election. A cluster that holds
-    /// its address all the same has its own `ROUTER_ID`.
+    /// Returns the problem if another cluster in the subnet takes part in the same election. If the address
+    /// already has a holder, one of the clusters has set its own `ROUTER_ID`.
     fn shared_election(&self, address: IpAddr) -> Option<String> {
         let subnets = Vec::from_iter(self.reachable().filter_map(|(_, it)| it.subnet_of(address)));
         let id = router_id(address);
