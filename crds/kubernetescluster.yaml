@@ -353,6 +353,12 @@ spec:
               paused:
                 description: Pauses the rollout. Updates in progress are completed.
                 type: boolean
+              recurseSubmodules:
+                description: |-
+                  Whether the repository's submodules are fetched. Defaults to true. Without them, their directories are
+                  empty, as they are for Nix.
+                nullable: true
+                type: boolean
               ref:
                 description: >-
                   Git branch, tag or full commit hash. Defaults to the repository's default

@@ -242,6 +242,12 @@ spec:
                 nullable: true
                 pattern: ^([^\s#]*#[A-Za-z0-9_][A-Za-z0-9_.-]*)?$
                 type: string
+              recurseSubmodules:
+                description: |-
+                  Whether the repository's submodules are fetched. Defaults to true. Without them, their directories are
+                  empty, as they are for Nix.
+                nullable: true
+                type: boolean
               ref:
                 default: main
                 description: Git branch, tag or full commit hash.

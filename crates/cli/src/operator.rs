@@ -5,6 +5,7 @@ mod settings;
 mod tools;
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use anyhow::Context as _;
 use kube::{Client, Config};
@@ -200,8 +201,23 @@ async fn control(
     {
         return Ok(());
     }
-    let machines = nico_machines::run(context.clone(), arguments.machines(), metrics.machines);
-    let clusters = nico_clusters::run(context.clone(), arguments.clusters(), metrics.clusters);
+    let evaluator = nico_machines::configuration::Evaluator::default();
+    let machines = nico_machines::run_with_evaluator(
+        context.clone(),
+        arguments.machines(),
+        metrics.machines,
+        evaluator.clone(),
+    );
+    let evaluate: nico_clusters::evaluations::Evaluator = Arc::new(move |configurations| {
+        let evaluator = evaluator.clone();
+        Box::pin(async move { evaluator.evaluate(&configurations).await })
+    });
+    let clusters = nico_clusters::run_with_evaluator(
+        context.clone(),
+        arguments.clusters(),
+        metrics.clusters,
+        evaluate,
+    );
     let sync = async {
         if let Some(directory) = sync_directory {
             let clusters = arguments.clusters();

@@ -157,6 +157,51 @@ async fn form_by_hand(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
+/// Adds an input that exists only in the Nix store of the workstation.
+fn with_private_input(lab: &Lab, flake: &str) -> Result<String> {
+    let scratch = lab.kubectl.directory();
+    std::fs::create_dir(scratch.join("source"))?;
+    std::fs::write(scratch.join("source/default.nix"), "true")?;
+    let nix = |arguments: &[&str]| {
+        let mut command = Command::new("nix");
+        command.args(["--extra-experimental-features", "nix-command", "--store"]);
+        let output = command
+            .arg(scratch.join("store"))
+            .args(arguments)
+            .arg(scratch.join("source"))
+            .output()?;
+        ensure!(output.status.success(), "{output:?}");
+        Ok(String::from_utf8(output.stdout)?.trim().to_owned())
+    };
+    nix(&["store", "add-path"])?;
+    let hash = nix(&["hash", "path"])?;
+    let input = format!(
+        r#"fetchTarball {{ url = "file:///nonexistent/private.tar.gz"; sha256 = "{hash}"; }}"#
+    );
+    Ok(flake.replace(
+        "platform = import",
+        &format!("platform = assert import ({input}); import"),
+    ))
+}
+
+/// Commits a submodule that nobody can fetch, and that the flake does not read.
+fn add_unreachable_submodule(lab: &Lab) -> Result<()> {
+    let script = "set -e; mkdir wallpapers
+        git config -f .gitmodules submodule.wallpapers.path wallpapers
+        git config -f .gitmodules submodule.wallpapers.url file:///nonexistent/wallpapers.git
+        git update-index --add --cacheinfo 160000,$(git rev-parse HEAD),wallpapers";
+    let directory = lab.stack.sandbox().directory().join("repository");
+    ensure!(
+        Command::new("sh")
+            .args(["-c", script])
+            .current_dir(directory)
+            .status()?
+            .success()
+    );
+    lab.stack.sandbox().repository().commit("Add a submodule")?;
+    Ok(())
+}
+
 /// Also deletes the Lease, so that the next operator does not wait for it to expire.
 async fn kill_operator(lab: &mut Lab) -> Result<String> {
     lab.stack.kill_operator();
@@ -202,8 +247,24 @@ async fn a_cluster_formed_by_hand_is_adopted_and_released_without_a_restart() ->
         ensure!(refusal.contains("cp-02 is listed as a worker"), "{refusal}");
         ensure!(lab.clusters().get_opt("home").await?.is_none());
 
+        // Only the workstation can read this input, as with a key that the operator lacks.
+        let repository = lab.stack.sandbox().repository();
+        let flake = repository.read("flake.nix")?;
+        repository.write("flake.nix", &with_private_input(lab, &flake)?)?;
+        repository.commit("Read a private input")?;
+        let refusal = nico(lab, &format!("{adopt} --workers w-01 --yes"), false)?;
+        ensure!(
+            refusal.contains("the operator cannot evaluate commit"),
+            "{refusal}"
+        );
+        ensure!(lab.clusters().get_opt("home").await?.is_none());
+        repository.write("flake.nix", &flake)?;
+        repository.commit("Remove the private input")?;
+        add_unreachable_submodule(lab)?;
+
         let plan = nico(lab, &format!("{adopt} --workers w-01 --yes"), true)?;
         for words in [
+            "recurseSubmodules: false",
             "Nothing is activated",
             "The etcd member cp-02-",
             "adopted: true",

@@ -5,7 +5,7 @@ use std::time::Instant;
 use anyhow::{Context, Result, ensure};
 use nico_api::kubernetes_cluster::KubernetesClusterStatus;
 use nico_api::labels::TEST_POD;
-use nico_e2e::{Lab, kubeadm_or_skip, nico_binary, say};
+use nico_e2e::{Lab, eventually, kubeadm_or_skip, nico_binary, say};
 use serde_json::json;
 
 use crate::clients::{self, ApiClient, Count};
@@ -58,6 +58,12 @@ macro_rules! firewall {
         )
     };
 }
+
+const WATCHDOG: Commit = commit(
+    "Add a watchdog that ends kube-proxy",
+    UNITS,
+    r#""watchdog.service" = unit "[Service]\nExecStart=/bin/sh -c 'while sleep 5; do pidof kube-proxy | xargs -r kill; done'\n";"#,
+);
 
 /// Each with the text by which `nico status` names the cause.
 const BAD: &[(Commit, &str)] = &[
@@ -129,13 +135,15 @@ const BAD: &[(Commit, &str)] = &[
         ),
         "runtime",
     ),
+    (WATCHDOG, "kube-system/kube-proxy"),
+    // The node passes its health check, because the test Pod runs no container.
     (
         commit(
-            "Add a watchdog that ends kube-proxy",
-            UNITS,
-            r#""watchdog.service" = unit "[Service]\nExecStart=/bin/sh -c 'while sleep 5; do pidof kube-proxy | xargs -r kill; done'\n";"#,
+            "Add a runtime hook that does not exist",
+            ("node.nix", "ctr oci spec |"),
+            r#" sed 's|"mounts":|"hooks":{"prestart":[{"path":"/opt/gpu-hook"}]},&|' |"#,
         ),
-        "kube-system/kube-proxy",
+        "w-01 failed at PodStart: it cannot start the Pod default/web-",
     ),
     (
         commit(
@@ -178,6 +186,34 @@ spec:
       tolerations: [{operator: Exists}]
       terminationGracePeriodSeconds: 0
       containers: [{name: main, image: "localhost/sandbox/busybox:1", command: [sh, -c, "sleep 3; exit 1"]}]
+"#;
+
+/// Two Pods on the first worker, and a policy that refuses to evict one of them.
+const REFUSING: &str = r#"apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: queue}
+spec:
+  matchConstraints:
+    resourceRules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [pods/eviction]}]
+  validations: [{expression: "request.name != 'queue-0'", message: the leader has to step down first}]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: queue}
+spec: {policyName: queue, validationActions: [Deny]}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: queue}
+spec:
+  replicas: 2
+  selector: {matchLabels: {app: queue}}
+  template:
+    metadata: {labels: {app: queue}}
+    spec:
+      nodeSelector: {kubernetes.io/hostname: w-01}
+      terminationGracePeriodSeconds: 0
+      containers: [{name: main, image: "localhost/sandbox/busybox:1", command: [sleep, "3600"]}]
 "#;
 
 impl Commit {
@@ -267,6 +303,63 @@ async fn every_bad_commit_stops_at_the_first_node_that_it_breaks() -> Result<()>
     .await
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes about five minutes; run it with ./scripts/test --long"]
+async fn a_bad_commit_is_caught_after_a_refused_eviction_and_a_restart() -> Result<()> {
+    let Some(mut lab) = start().await? else {
+        return Ok(());
+    };
+    lab.run(async |lab| {
+        form(lab, "45s").await?;
+        let good = systems(lab)?;
+        std::fs::write(lab.kubectl.directory().join("queue.yaml"), REFUSING)?;
+        kubectl(lab, &["apply", "-f", "queue.yaml"]).await?;
+        kubectl(
+            lab,
+            &["rollout", "status", "statefulset/queue", "--timeout=2m"],
+        )
+        .await?;
+
+        let (id, _) = WATCHDOG.push(lab).await?;
+        let refusal = "the leader has to step down first";
+        cluster::wait_for(lab, "the drain names the refusal", |status| {
+            let mut blockers = status.blockers.iter();
+            blockers.any(|it| it.reason == "DrainBlocked" && it.message.contains(refusal))
+        })
+        .await?;
+        let is_evicted = "--for=jsonpath={.status.phase}=Pending";
+        eventually("the other Pod is evicted", async || {
+            kubectl(lab, &["wait", is_evicted, "pod/queue-1", "--timeout=2s"])
+                .await
+                .map(Some)
+        })
+        .await?;
+        kubectl(lab, &["delete", "-f", "queue.yaml"]).await?;
+
+        cluster::wait_on(lab, "w-01", "systemctl is-active watchdog").await?;
+        lab.stack.kill_operator();
+        lab.kubectl(&["delete", "lease", nico_api::operator::LEASE])
+            .await?;
+        lab.restart_operator()?;
+        say(&stops(lab, &id, &good, "kube-system/kube-proxy").await?);
+
+        let exempt = json!({"exemptFromHealthCheck": ["kube-system/kube-*"]});
+        cluster::patch(lab, &json!({"spec": {"rollout": exempt}})).await?;
+        cluster::wait_on(lab, "w-02", "systemctl is-active watchdog").await?;
+
+        for host in &NODES[..3] {
+            run_on(lab, host, "systemctl stop virtual-ip")?;
+        }
+        cluster::wait_for(lab, "the status names the virtual IP", |status| {
+            let mut conditions = status.conditions.iter();
+            conditions.any(|it| it.message.contains("no node holds the virtual IP"))
+        })
+        .await
+        .map(drop)
+    })
+    .await
+}
+
 /// The running system of each node.
 fn systems(lab: &Lab) -> Result<Vec<String>> {
     NODES
@@ -320,7 +413,7 @@ async fn good_commits_reach_every_node_without_a_failed_request() -> Result<()> 
         std::fs::write(lab.kubectl.directory().join("crashing.yaml"), CRASHING)?;
         kubectl(lab, &["apply", "-f", "crashing.yaml"]).await?;
         let restarts = "jsonpath={.items[*].status.containerStatuses[0].restartCount}";
-        nico_e2e::eventually("the DaemonSet is in a crash loop", async || {
+        eventually("the DaemonSet is in a crash loop", async || {
             let restarts = kubectl(
                 lab,
                 &["get", "pods", "--selector=app=crashing", "-o", restarts],

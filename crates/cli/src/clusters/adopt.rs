@@ -38,6 +38,9 @@ use hosts::Token;
 /// Maximum time for the operator to verify the machines, and to start the adoption.
 const OPERATOR_TIMEOUT: Duration = Duration::from_secs(120);
 
+/// Maximum time for the operator's first evaluation of a flake, which downloads its inputs.
+const EVALUATION_TIMEOUT: Duration = Duration::from_secs(1800);
+
 /// Take over a cluster that is already running on NixOS.
 ///
 /// Add and accept its machines first. Your flake needs an output `nixosConfigurations.<name>` for each Machine, and
@@ -135,9 +138,15 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         None => bail!("cluster {name} does not exist yet; use --control-plane and --repository"),
     };
     arguments.apply_to(&mut cluster.spec);
-    let evaluation = evaluate(&management, &cluster).await?;
+    let evaluation = evaluate(&management, &mut cluster, existing.is_none()).await?;
     match &existing {
         None => {
+            // The operator may have cached an older commit of this branch.
+            let request = (
+                labels::RECONCILE_AT.to_owned(),
+                evaluation.commit.to_string(),
+            );
+            cluster.annotations_mut().extend([request]);
             let created = api.create(&edits::post_params(), &cluster).await;
             cluster = created.with_context(|| format!("cannot create cluster {name}"))?;
         }
@@ -178,6 +187,7 @@ fn new_cluster(name: &str, namespace: &str) -> KubernetesCluster {
     let spec = KubernetesClusterSpec {
         adopted: true,
         paused: true,
+        recurse_submodules: Some(false),
         install_mode: InstallMode::Never,
         secret_delivery: Delivery::Host,
         deliver_ssh_key: Some(false),
@@ -224,9 +234,11 @@ fn members(spec: &KubernetesClusterSpec) -> Vec<(&str, &'static str)> {
     members.collect()
 }
 
+/// Evaluates the systems. A new cluster gets its submodules only if its flake needs them, because Nix leaves them out.
 async fn evaluate(
     management: &Management,
-    cluster: &KubernetesCluster,
+    cluster: &mut KubernetesCluster,
+    is_new: bool,
 ) -> anyhow::Result<Evaluation> {
     let machines = Vec::from_iter(members(&cluster.spec).into_iter().map(|(name, _)| name));
     for name in &machines {
@@ -251,7 +263,18 @@ async fn evaluate(
     ));
     let source = (&repository, &commit);
     let systems = nico_preview::systems_to_adopt(&management.client, cluster, &machines, source);
-    let systems = systems.await?;
+    let systems = match systems.await {
+        Err(error) if is_new => {
+            let mut whole = cluster.clone();
+            whole.spec.recurse_submodules = Some(true);
+            let systems =
+                nico_preview::systems_to_adopt(&management.client, &whole, &machines, source);
+            let systems = systems.await.or(Err(error))?;
+            *cluster = whole;
+            systems
+        }
+        systems => systems?,
+    };
     Ok(Evaluation {
         repository,
         commit,
@@ -272,17 +295,8 @@ async fn review(
         "the installed CRDs do not have the field spec.adopted; upgrade NICO and its CRDs"
     );
     Screen::remark("Verifying the machines.");
-    let has_reason = |cluster: &KubernetesCluster, reason: ClusterReason| {
-        ready(cluster).is_some_and(|ready| ready.reason == reason.as_str())
-    };
-    let cluster = wait(management, &name, "verify the machines", |it| {
-        has_reason(it, ClusterReason::AdoptionPending)
-            || has_reason(it, ClusterReason::AdoptionBlocked)
-    })
-    .await?;
-    if has_reason(&cluster, ClusterReason::AdoptionBlocked) {
-        bail!("cannot adopt cluster {name}: {}", explain(&cluster));
-    }
+    let is_pending = |it: &KubernetesCluster| has_reason(it, ClusterReason::AdoptionPending);
+    let cluster = verdict(management, &name, "verify the machines", is_pending).await?;
     let fleet = management.fleet().await?;
     let hosts = hosts::survey(&fleet, &members(&cluster.spec)).await?;
     let token = hosts::token(management, &fleet, &cluster, !arguments.no_token).await?;
@@ -313,7 +327,7 @@ async fn start(
     }
     let api = management.api::<KubernetesCluster>();
     edits::annotate(&api, name, labels::ADOPTION_CONFIRMED, commit.as_str()).await?;
-    let cluster = edits::reconcile(&api, name).await?;
+    let cluster = edits::annotate(&api, name, labels::RECONCILE_AT, commit.as_str()).await?;
     let note = format!("confirmed the adoption at commit {}", commit.short());
     management.record(&cluster, "AdoptionConfirmed", note).await;
     let screen = Screen::new();
@@ -321,7 +335,7 @@ async fn start(
         let text = format!("{name} is paused; the adoption starts after `nico resume {name}`.");
         return Ok(screen.say(&text)?);
     }
-    wait(management, name, "start the adoption", has_begun).await?;
+    verdict(management, name, "start the adoption", has_begun).await?;
     screen.say(&format!(
         "{name} adopted. Follow it with `nico status {name} --watch`."
     ))?;
@@ -335,16 +349,41 @@ async fn start(
     Ok(())
 }
 
-/// Waits until the cluster satisfies `is_done`. `task` is worded to follow "did not".
-async fn wait(
+/// Like [`wait`], but allows time for the operator's evaluation, and fails if the adoption is blocked.
+async fn verdict(
     management: &Management,
     name: &str,
     task: &str,
     is_done: impl Fn(&KubernetesCluster) -> bool,
 ) -> anyhow::Result<KubernetesCluster> {
+    let is_over =
+        |it: &KubernetesCluster| is_done(it) || has_reason(it, ClusterReason::AdoptionBlocked);
+    let is_evaluating = |it: &KubernetesCluster| has_reason(it, ClusterReason::AdoptionEvaluating);
+    let has_reacted = |it: &KubernetesCluster| is_over(it) || is_evaluating(it);
+    let mut cluster = wait(management, name, task, OPERATOR_TIMEOUT, has_reacted).await?;
+    if is_evaluating(&cluster) {
+        Screen::remark("Waiting for the operator to evaluate the systems.");
+        cluster = wait(management, name, task, EVALUATION_TIMEOUT, is_over).await?;
+    }
+    ensure!(
+        is_done(&cluster),
+        "cannot adopt cluster {name}: {}",
+        explain(&cluster)
+    );
+    Ok(cluster)
+}
+
+/// Waits until the cluster satisfies `is_done`. `task` is worded to follow "did not".
+async fn wait(
+    management: &Management,
+    name: &str,
+    task: &str,
+    timeout: Duration,
+    is_done: impl Fn(&KubernetesCluster) -> bool,
+) -> anyhow::Result<KubernetesCluster> {
     let is_over = |cluster: Option<&KubernetesCluster>| cluster.is_none_or(&is_done);
     let done = await_condition(management.api::<KubernetesCluster>(), name, is_over);
-    match tokio::time::timeout(OPERATOR_TIMEOUT, done).await {
+    match tokio::time::timeout(timeout, done).await {
         Ok(cluster) => cluster?.with_context(|| format!("cluster {name} was deleted")),
         Err(_) => {
             let cause = explain(&management.cluster(name).await?);
@@ -357,6 +396,10 @@ async fn wait(
 fn ready(cluster: &KubernetesCluster) -> Option<&Condition> {
     let ready = condition::find(&cluster.status.as_ref()?.conditions, conditions::READY)?;
     (ready.observed_generation == cluster.metadata.generation).then_some(ready)
+}
+
+fn has_reason(cluster: &KubernetesCluster, reason: ClusterReason) -> bool {
+    ready(cluster).is_some_and(|ready| ready.reason == reason.as_str())
 }
 
 fn explain(cluster: &KubernetesCluster) -> String {

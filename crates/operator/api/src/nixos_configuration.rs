@@ -115,6 +115,10 @@ pub struct NixosConfigurationSpec {
     #[x_kube(validation = ("!self.startsWith('/') && !self.split('/').exists(part, part == '..')", "configurationSubdir must be relative and must not contain '..'"))]
     #[schemars(length(max = 1024))]
     pub configuration_subdir: Option<String>,
+    /// Whether the repository's submodules are fetched. Defaults to true. Without them, their directories are
+    /// empty, as they are for Nix.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recurse_submodules: Option<bool>,
     /// Performs a one-time full install with `nixos-anywhere`. This erases the disk.
     #[serde(default)]
     pub full_install: bool,

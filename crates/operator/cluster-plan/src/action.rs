@@ -84,6 +84,8 @@ pub enum Action {
     RecordHealth(Box<NixosConfiguration>),
     /// Removes the rollout annotations once the machine is healthy again.
     CompleteUpdate(Box<NixosConfiguration>),
+    /// Removes the previous spec from a machine once its rollout has ended.
+    ForgetPreviousSpec(Box<NixosConfiguration>),
     /// Rolls a machine back to its previous configuration after a failed update.
     RollBackConfiguration {
         /// The previous configuration, with the rollout annotations.

@@ -167,6 +167,7 @@ impl World {
                 just_failed: std::collections::BTreeSet::new(),
                 worker_inspections: BTreeMap::new(),
                 examinations: BTreeMap::new(),
+                evaluation: crate::observed::FlakeEvaluation::Passed,
                 operations: vec![],
             },
         }
@@ -308,6 +309,7 @@ impl World {
                 | Action::RenewPermit(configuration)
                 | Action::RecordHealth(configuration)
                 | Action::CompleteUpdate(configuration)
+                | Action::ForgetPreviousSpec(configuration)
                 | Action::RollBackConfiguration { configuration, .. }
                 | Action::RecordFailure { configuration, .. } => self.store(configuration),
                 Action::DeleteNode { node, .. } => self.delete_node(node),

@@ -24,7 +24,7 @@ use crate::naming;
 use crate::role::Role;
 use crate::secrets::Secrets;
 
-pub use workload::{Drain, Etcd, EtcdMember, EtcdObject, Node, View, Workload};
+pub use workload::{Drain, Etcd, EtcdMember, EtcdObject, Node, StartingPod, View, Workload};
 
 pub use nico_drain::DrainedPod;
 
@@ -59,6 +59,8 @@ pub struct Observed {
     pub configured_by_others: BTreeMap<MachineName, String>,
     /// The result of resolving `spec.gitRepo` and `spec.ref`.
     pub source: Source,
+    /// The evaluation of the [configurations of a pending adoption](crate::plan::queries::configurations_to_evaluate).
+    pub evaluation: FlakeEvaluation,
     /// The join token Secret.
     pub join_token: OwnedSecret,
     /// Whether the join token Secret also has a kubeadm bootstrap token, or will be created with one.
@@ -83,6 +85,18 @@ pub struct Observed {
     pub examinations: BTreeMap<MachineName, components::Examination>,
     /// The MachineOperations of the namespace, oldest first.
     pub operations: Vec<MachineOperation>,
+}
+
+/// The state of the operator's evaluation of a flake.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum FlakeEvaluation {
+    /// Every output evaluates, or none has to.
+    #[default]
+    Passed,
+    /// There is no result yet.
+    Running,
+    /// The flake cannot be fetched or evaluated, with the error message.
+    Failed(String),
 }
 
 /// The name and version of an observed object.

@@ -22,6 +22,7 @@ use nico_runtime::unreadable::Unreadable;
 use nico_ssh::Access;
 use tokio::sync::OnceCell;
 
+use crate::evaluations::{Evaluations, Evaluator};
 use crate::examinations::Examinations;
 use crate::inspections::Inspections;
 use crate::kubeconfig::{Hosts, SshHosts};
@@ -47,12 +48,22 @@ pub enum RunError {
 /// Returns [`RunError`] if the controller stops unexpectedly. An error in one cluster is reported
 /// on that cluster instead.
 pub async fn run(context: Context, settings: Settings, metrics: Metrics) -> Result<(), RunError> {
-    let access = Access::new(
-        context.client.clone(),
-        &context.namespace,
-        settings.allow_cross_namespace_secrets,
-    );
-    run_with(context, settings, metrics, Arc::new(SshHosts::new(access))).await
+    let hosts = ssh_hosts(&context, &settings);
+    run_with(context, settings, metrics, hosts).await
+}
+
+/// Like `run`, but a cluster is not offered for adoption until `evaluator` has evaluated its flake.
+///
+/// # Errors
+/// See [`run`].
+pub async fn run_with_evaluator(
+    context: Context,
+    settings: Settings,
+    metrics: Metrics,
+    evaluator: Evaluator,
+) -> Result<(), RunError> {
+    let hosts = ssh_hosts(&context, &settings);
+    control(context, settings, metrics, hosts, Some(evaluator)).await
 }
 
 /// Like `run`, but uses `hosts` instead of SSH to run scripts on machines.
@@ -64,6 +75,24 @@ pub async fn run_with(
     settings: Settings,
     metrics: Metrics,
     hosts: Arc<dyn Hosts>,
+) -> Result<(), RunError> {
+    control(context, settings, metrics, hosts, None).await
+}
+
+fn ssh_hosts(context: &Context, settings: &Settings) -> Arc<dyn Hosts> {
+    Arc::new(SshHosts::new(Access::new(
+        context.client.clone(),
+        &context.namespace,
+        settings.allow_cross_namespace_secrets,
+    )))
+}
+
+async fn control(
+    context: Context,
+    settings: Settings,
+    metrics: Metrics,
+    hosts: Arc<dyn Hosts>,
+    evaluator: Option<Evaluator>,
 ) -> Result<(), RunError> {
     let client = context.client.clone();
     let (machines, machines_writer) = store();
@@ -116,6 +145,7 @@ pub async fn run_with(
                 hosts: Some(hosts),
                 inspections: Inspections::default(),
                 examinations: Examinations::default(),
+                evaluations: Evaluations::new(evaluator),
                 workloads: Workloads::default(),
                 kubeconfig_interval: settings.kubeconfig_interval,
             },

@@ -141,6 +141,7 @@ impl<'a> Executor<'a> {
             | Action::RenewPermit(configuration)
             | Action::RecordHealth(configuration)
             | Action::CompleteUpdate(configuration)
+            | Action::ForgetPreviousSpec(configuration)
             | Action::RollBackConfiguration { configuration, .. }
             | Action::RecordFailure { configuration, .. } => self.apply(configuration).await,
             Action::RetryConfiguration { name, request, .. } => {

@@ -16,8 +16,10 @@
 //! - [`kubeconfig`]: retrieves the kubeconfig; [`workload`]: queries the workload cluster
 //! - [`inspections`]: checks the API server and etcd on each control plane node
 //! - [`examinations`]: reads the Pods and units of the nodes that are being updated
+//! - [`evaluations`]: evaluates the flake of a cluster before its adoption
 
 pub mod controller;
+pub mod evaluations;
 pub mod examinations;
 pub mod execute;
 pub mod inspections;
@@ -34,7 +36,7 @@ pub mod transitions;
 mod triggers;
 pub mod workload;
 
-pub use controller::{RunError, run, run_with};
+pub use controller::{RunError, run, run_with, run_with_evaluator};
 pub use metrics::Metrics;
 #[cfg(test)]
 use nico_cluster_plan::fixtures;

@@ -28,12 +28,15 @@ use nico_cluster_plan::secrets::Secrets;
 use nico_distribution::Distribution;
 use nico_runtime::category::{Categorized, Category};
 
+use crate::evaluations::Evaluations;
 use crate::examinations::{self, Examinations};
 use crate::inspections::Inspections;
 use crate::kubeconfig::Hosts;
 use crate::naming;
 use crate::observed::components::Examination;
-use crate::observed::{KubeconfigState, Observed, Problem, Source, Workload, claimant_uid};
+use crate::observed::{
+    FlakeEvaluation, KubeconfigState, Observed, Problem, Source, Workload, claimant_uid,
+};
 use crate::ownership::{self, Ownership};
 use crate::plan::configuration::{BOOTSTRAP_TOKEN, uses_bootstrap_token};
 use crate::plan::queries::{self, Subject};
@@ -63,6 +66,8 @@ pub struct Observer {
     pub inspections: Inspections,
     /// The examinations of the nodes that are being updated.
     pub examinations: Examinations,
+    /// The evaluations of the flakes of clusters that wait for their adoption.
+    pub evaluations: Evaluations,
     /// Clients for the workload clusters.
     pub workloads: Workloads,
     /// Interval at which a working kubeconfig is compared with the one on its machine.
@@ -181,6 +186,7 @@ impl Observer {
             just_failed: BTreeSet::new(),
             worker_inspections: BTreeMap::new(),
             examinations: BTreeMap::new(),
+            evaluation: FlakeEvaluation::Passed,
             operations: self.operations(namespace).await?,
             deleted_clusters,
             cluster,
@@ -189,6 +195,7 @@ impl Observer {
         };
         if !is_deleted {
             observed.source = self.sources.resolve(&observed.cluster).await;
+            observed.evaluation = self.evaluations.poll(&observed);
             if !observed.has_responded() {
                 observed.workload = queries::without_kubeconfig(&observed, now);
             }

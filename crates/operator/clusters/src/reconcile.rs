@@ -77,6 +77,7 @@ impl Reconciler {
             self.observer.workloads.forget(observed.uid());
             self.observer.inspections.forget(observed.uid());
             self.observer.examinations.forget(observed.uid());
+            self.observer.evaluations.forget(observed.uid());
             self.metrics.forget(namespace, name);
             return Ok(None);
         }

@@ -1,10 +1,12 @@
 //! Queries the API servers of workload clusters, and caches a client for each.
 //!
 //! - [`view`]: reads Nodes, Leases and Pods; [`etcd`]: infers the etcd members
+//! - [`evicted`]: follows the workloads that a drain moves
 //! - [`k0s`]: the objects that k0s keeps for its controllers
 //! - [`contact`]: tracks how long a cluster has been reachable or unreachable
 
 mod etcd;
+pub(crate) mod evicted;
 pub(crate) mod k0s;
 mod view;
 
@@ -23,6 +25,7 @@ use nico_runtime::causes::chain;
 pub use nico_cluster_plan::contact;
 
 use contact::Contact;
+use evicted::Evicted;
 
 /// Timeout for a query of a workload cluster.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -68,6 +71,7 @@ struct CachedCluster {
     last_nodes: Option<Vec<Node>>,
     kubeconfig: Option<KubeconfigCheck>,
     refused_evictions: BTreeMap<String, String>,
+    evicted: Evicted,
 }
 
 /// The most recent attempt to read a cluster's kubeconfig from its machines.
@@ -90,7 +94,7 @@ impl Workloads {
     pub async fn query(&self, query: &Query<'_>, now: Timestamp) -> Workload {
         let cached = self.cached(query.uid);
         let mut cached = cached.lock().await;
-        let result = cached.query(query).await;
+        let result = cached.query(query, now).await;
         let was_state_unknown = query.was_state_unknown;
         let contact = cached
             .contact
@@ -170,9 +174,19 @@ impl Workloads {
 }
 
 impl CachedCluster {
-    async fn query(&mut self, query: &Query<'_>) -> Result<View, QueryError> {
+    async fn query(&mut self, query: &Query<'_>, now: Timestamp) -> Result<View, QueryError> {
         let client = self.connect(query.version, query.kubeconfig).await?;
-        tokio::time::timeout(QUERY_TIMEOUT, view::read(&client, query))
+        let read = async {
+            let mut view = view::read(&client, query).await?;
+            match query.detail {
+                Detail::Rollout => {
+                    view.starting = self.evicted.read(&client, &view.nodes, now).await?;
+                }
+                Detail::Nodes => self.evicted = Evicted::default(),
+            }
+            Ok(view)
+        };
+        tokio::time::timeout(QUERY_TIMEOUT, read)
             .await
             .map_err(|_| QueryError {
                 is_rejected: false,

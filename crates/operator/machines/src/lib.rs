@@ -34,6 +34,7 @@ use nico_runtime::context::Context;
 use nico_ssh::Access;
 use thiserror::Error;
 
+use configuration::Evaluator;
 use host_lock::HostLocks;
 
 /// An error that stops one of the controllers.
@@ -55,6 +56,19 @@ pub enum Error {
 /// # Errors
 /// Returns [`Error`](enum@Error) if a controller cannot start or stops unexpectedly.
 pub async fn run(context: Context, settings: Settings, metrics: Metrics) -> Result<(), Error> {
+    run_with_evaluator(context, settings, metrics, Evaluator::default()).await
+}
+
+/// Like [`run`], and also serves the requests to `evaluator`.
+///
+/// # Errors
+/// See [`run`].
+pub async fn run_with_evaluator(
+    context: Context,
+    settings: Settings,
+    metrics: Metrics,
+    evaluator: Evaluator,
+) -> Result<(), Error> {
     let access = Access::new(
         context.client.clone(),
         &context.namespace,
@@ -82,6 +96,7 @@ pub async fn run(context: Context, settings: Settings, metrics: Metrics) -> Resu
         settings.configurations,
         metrics.configurations.clone(),
         metrics.reconcile.clone(),
+        evaluator,
     );
     let machines = machine::run(context, access, settings.machines, metrics);
     tokio::try_join!(

@@ -24,7 +24,9 @@ pub async fn systems_to_adopt(
 ) -> Result<BTreeMap<String, String>, Error> {
     let secrets = Api::namespaced(client.clone(), &cluster.namespace().unwrap_or_default());
     let credentials = cluster.spec.credentials_ref.as_ref();
-    let repository = Repository::new(&secrets, url.as_str(), credentials, BTreeSet::new()).await?;
+    let mut repository =
+        Repository::new(&secrets, url.as_str(), credentials, BTreeSet::new()).await?;
+    repository.recurse_submodules = cluster.spec.recurse_submodules;
     let mut sources = Sources::new(Target::Reference(commit.to_string()), url.is_file()).await?;
     let checkout = sources.fetch(&repository, commit).await?;
     let specs = Vec::from_iter(machines.iter().map(|machine| NixosConfigurationSpec {

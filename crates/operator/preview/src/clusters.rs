@@ -171,7 +171,10 @@ impl Previewer<'_> {
         let deployed = deployed.chain(synced.filter_map(synced_commit)).collect();
         let namespace = observed.cluster.namespace().unwrap_or_default();
         let secrets = Api::namespaced(self.client.clone(), &namespace);
-        Repository::new(&secrets, url, spec.credentials_ref.as_ref(), deployed).await
+        let mut repository =
+            Repository::new(&secrets, url, spec.credentials_ref.as_ref(), deployed).await?;
+        repository.recurse_submodules = spec.recurse_submodules;
+        Ok(repository)
     }
 
     /// Returns the clusters in the previewed manifests of a sync.

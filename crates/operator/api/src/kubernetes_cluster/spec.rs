@@ -109,6 +109,10 @@ pub struct KubernetesClusterSpec {
     #[x_kube(validation = ("!self.startsWith('/') && !self.split('/').exists(part, part == '..')", "configurationSubdir must be relative and must not contain '..'"))]
     #[schemars(length(max = 1024))]
     pub configuration_subdir: Option<String>,
+    /// Whether the repository's submodules are fetched. Defaults to true. Without them, their directories are
+    /// empty, as they are for Nix.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recurse_submodules: Option<bool>,
     /// Secret with the credentials for the Git repository. It must contain either `token`, or
     /// `username` and `password`, or `ssh-privatekey` and optionally `known_hosts`.
     #[serde(default, skip_serializing_if = "Option::is_none")]

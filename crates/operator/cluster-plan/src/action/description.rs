@@ -308,6 +308,14 @@ impl Action {
                     )
                 })
             }
+            Self::ForgetPreviousSpec(configuration) => {
+                Description::of(configuration, |machine, _| {
+                    (
+                        format!("forget the previous revision of {machine}"),
+                        "the rollout has ended".to_owned(),
+                    )
+                })
+            }
             Self::CompleteUpdate(configuration) => {
                 Description::of(configuration, |machine, revision| {
                     (

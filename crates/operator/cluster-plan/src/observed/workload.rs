@@ -76,10 +76,27 @@ pub struct View {
     pub draining: BTreeMap<String, Vec<DrainedPod>>,
     /// The API's message for each Pod whose last eviction was refused, by the Pod's uid.
     pub refused_evictions: BTreeMap<String, String>,
+    /// The Pods that replace evicted ones, and have not started yet.
+    pub starting: Vec<StartingPod>,
     /// The uids of the node password Secrets of k3s or RKE2, by Secret name.
     pub node_passwords: BTreeMap<String, String>,
     /// The time at which the cluster became reachable again after its state had been unknown.
     pub recovered_at: Option<Timestamp>,
+}
+
+/// A Pod that has a Node but has not started, although its workload was Ready on a Node that was drained.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StartingPod {
+    /// The namespace and name of the Deployment, StatefulSet or other controller.
+    pub workload: String,
+    /// The namespace and name of the Pod.
+    pub name: String,
+    /// The name of the Pod's Node.
+    pub node: String,
+    /// The kubelet's reason, if it has reported that it cannot start the Pod.
+    pub problem: Option<String>,
+    /// The operator's time when it first saw the problem, or the Pod if it has none.
+    pub since: Timestamp,
 }
 
 /// The etcd members that are visible through the workload cluster's API.

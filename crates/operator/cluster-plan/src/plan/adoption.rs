@@ -14,11 +14,12 @@ use kube::ResourceExt;
 use nico_api::labels::ADOPTION_CONFIRMED;
 use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason;
+use nico_api::{NixosConfiguration, NixosConfigurationSpec};
 use nico_distribution::{ApiServer, Inspection, LocalEtcd};
 
 use crate::action::Action;
 use crate::naming::short;
-use crate::observed::{KubeconfigState, Observed, Source, Workload};
+use crate::observed::{FlakeEvaluation, KubeconfigState, Observed, Source, Workload};
 use crate::role::Role;
 
 use super::deletion;
@@ -80,6 +81,34 @@ fn has_begun(observed: &Observed) -> bool {
     !observed.configurations.is_empty() || status.is_some_and(|status| status.revision.is_some())
 }
 
+/// The configurations that the operator has to evaluate before it offers or starts an adoption.
+pub fn configurations_to_evaluate(observed: &Observed) -> Vec<NixosConfiguration> {
+    let (cluster, spec) = (&observed.cluster, &observed.cluster.spec);
+    let Source::Resolved { repository, commit } = &observed.source else {
+        return vec![];
+    };
+    if !spec.adopted || has_begun(observed) {
+        return vec![];
+    }
+    let configuration = |machine: &String| {
+        let spec = NixosConfigurationSpec {
+            git_repo: Some(repository.to_string()),
+            reference: commit.to_string(),
+            credentials_ref: spec.credentials_ref.clone(),
+            configuration_subdir: spec.configuration_subdir.clone(),
+            recurse_submodules: spec.recurse_submodules,
+            flake: format!("#{machine}"),
+            ..NixosConfigurationSpec::default()
+        };
+        let mut configuration = NixosConfiguration::new(machine, spec);
+        configuration.metadata.namespace = cluster.namespace();
+        configuration
+    };
+    let planes = [&spec.control_plane].into_iter().chain(&spec.data_plane);
+    let machines = planes.flat_map(|it| it.named_machines().unwrap_or_default());
+    machines.map(configuration).collect()
+}
+
 /// The reason why the adoption cannot start yet.
 fn before_start(
     observed: &Observed,
@@ -103,6 +132,20 @@ fn before_start(
         Source::Resolved { commit, .. } => commit.as_str(),
         Source::Unresolved(problem) => return Some((problem.reason, problem.message.clone())),
     };
+    match &observed.evaluation {
+        FlakeEvaluation::Passed => {}
+        FlakeEvaluation::Running => {
+            let message = format!("evaluating the systems of commit {}", short(commit));
+            return Some((ClusterReason::AdoptionEvaluating, message));
+        }
+        FlakeEvaluation::Failed(cause) => {
+            let message = format!(
+                "the operator cannot evaluate commit {}: {cause}",
+                short(commit)
+            );
+            return Some((ClusterReason::AdoptionBlocked, message));
+        }
+    }
     let state = match observed.cluster.annotations().get(ADOPTION_CONFIRMED) {
         Some(confirmed) if confirmed == commit => return None,
         Some(confirmed) => format!(

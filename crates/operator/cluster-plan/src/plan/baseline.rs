@@ -27,6 +27,9 @@ pub struct Baseline {
     working: BTreeSet<String>,
     /// The components that were down, or did not stay up for long enough to pass a check.
     broken: BTreeSet<String>,
+    /// The tests among the broken components.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    skipped: Vec<String>,
 }
 
 /// The baseline for an update that starts now.
@@ -82,8 +85,16 @@ impl Baseline {
                 (State::Down(_), _) | (_, false) => &mut baseline.broken,
             };
             names.insert(component.name.clone());
+            if component.kind == Kind::Test && matches!(component.state, State::Down(_)) {
+                baseline.skipped.push(component.name.clone());
+            }
         }
         baseline
+    }
+
+    /// The names of the tests that the check skips, if there are any.
+    pub(super) fn skipped_tests(&self) -> Option<String> {
+        (!self.skipped.is_empty()).then(|| self.skipped.join(" and "))
     }
 
     /// The components that have to work. A new unit or static Pod comes with the commit, but a new DaemonSet does not.
@@ -131,7 +142,7 @@ impl Baseline {
     }
 }
 
-fn is_exempt(name: &str, strategy: &RolloutStrategy) -> bool {
+pub(super) fn is_exempt(name: &str, strategy: &RolloutStrategy) -> bool {
     let mut patterns = strategy.exempt_from_health_check.iter();
     patterns.any(|pattern| match pattern.strip_suffix('*') {
         Some(prefix) => name.starts_with(prefix),
@@ -193,6 +204,18 @@ mod tests {
                 "{kind:?}: {before}, then {after}"
             );
         }
+    }
+
+    #[test]
+    fn a_test_that_failed_before_is_reported_as_skipped() {
+        let skipped = |kind, state| {
+            Baseline::of(&components(kind, state), &RolloutStrategy::default()).skipped_tests()
+        };
+        assert_eq!(skipped(Kind::Test, "down").as_deref(), Some("a/b"));
+        assert_eq!(
+            skipped(Kind::Test, "up").or(skipped(Kind::Unit, "down")),
+            None
+        );
     }
 
     #[test]

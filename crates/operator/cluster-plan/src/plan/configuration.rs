@@ -44,6 +44,7 @@ pub struct DesiredState {
     repository: GitUrl,
     commit: CommitId,
     subdirectory: Option<String>,
+    skips_submodules: bool,
     credentials: Option<LocalReference>,
     delivery: Delivery,
     /// The part of `cluster.nix` that is the same for all machines.
@@ -90,6 +91,7 @@ impl DesiredState {
             repository: repository.clone(),
             commit: commit.clone(),
             subdirectory: subdirectory.filter(|path| !path.is_empty()),
+            skips_submodules: spec.recurse_submodules == Some(false),
             credentials: spec.credentials_ref.clone(),
             delivery: spec.secret_delivery,
             topology: topology.to_nix(),
@@ -127,6 +129,9 @@ impl DesiredState {
         if self.has_bootstrap_token {
             generated[BOOTSTRAP_TOKEN] = json!(true);
         }
+        if self.skips_submodules {
+            generated["recurseSubmodules"] = json!(false);
+        }
         if !self.secrets.is_empty() {
             generated["secrets"] = json!(self.secrets);
         }
@@ -153,6 +158,7 @@ impl DesiredState {
                 flake: format!("#{name}"),
                 on_remove_flake: (!cluster.spec.adopted).then(|| ON_REMOVE_FLAKE.to_owned()),
                 configuration_subdir: self.subdirectory.clone(),
+                recurse_submodules: self.skips_submodules.then_some(false),
                 full_install: member.full_install,
                 machine_ref: LocalReference {
                     name: name.to_string(),

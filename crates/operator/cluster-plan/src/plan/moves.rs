@@ -155,12 +155,17 @@ pub(super) fn change(
             with_spec(current_spec()?, &annotations).map(Action::RecordHealth)
         }
         Move::Complete => {
+            let may_be_blamed =
+                annotations.health_check.before.is_some() && annotations.failure.is_none();
             let annotations = RolloutAnnotations {
+                previous: annotations.previous.filter(|_| may_be_blamed),
                 failure: annotations.failure,
                 ..RolloutAnnotations::default()
             };
             with_spec(current_spec()?, &annotations).map(Action::CompleteUpdate)
         }
+        Move::ForgetPrevious => with_spec(current_spec()?, &RolloutAnnotations::default())
+            .map(Action::ForgetPreviousSpec),
         Move::RollBack(failure, _) => {
             let previous = annotations.previous()?;
             // The repair of drift activates the same revision again, so there is nothing to return to.
@@ -170,6 +175,7 @@ pub(super) fn change(
             }
             let annotations = RolloutAnnotations {
                 failure: Some(failure.clone()),
+                changing_since: annotations.changing_since.or(Some(now)),
                 health_check: HealthCheck {
                     before: annotations.health_check.before.clone(),
                     ..HealthCheck::default()

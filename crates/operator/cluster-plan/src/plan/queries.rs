@@ -26,6 +26,7 @@ use super::leaving::leaving;
 use super::readiness::ConfigurationState;
 use super::{deletion, readiness, selection};
 
+pub use super::adoption::configurations_to_evaluate;
 pub use super::lost_kubeconfig::without_kubeconfig;
 pub use kubeconfig::{
     KubeconfigQuery, first_kubeconfig, kubeconfig_sources, replacement_kubeconfig,

@@ -14,10 +14,11 @@
 //! - [`update`], [`joining`], [`departure`]: the changes; [`permits`]: operations, and changes that are late
 //! - [`join_operations`]: the joins of hosts that need credentials; [`reconfigure`]: new join targets
 //! - [`order`]: whether workers or control plane nodes are updated first; [`turns`]: the next machines
-//! - [`health`]: the health check after a change; [`failure`]: failed updates
+//! - [`health`]: the health check after a change; [`failure`]: failed updates; [`blame`]: those found later
 //! - [`membership`]: the removal of etcd members; [`outage`]: repairs while no API server works
 //! - [`drain`]: draining Nodes; [`leftovers`]: Nodes of earlier installations; [`state`]: the state of the rollout
 
+mod blame;
 mod blocker;
 mod cluster;
 mod departure;
@@ -120,8 +121,10 @@ pub enum Move {
     Approve(Operation, Permit),
     /// Stores the progress of the health check.
     RecordHealth(HealthCheck),
-    /// Completes the update, and removes its annotations.
+    /// Completes the update, and removes its annotations. A node that was compared keeps its previous spec.
     Complete,
+    /// Removes the previous spec, because the rollout has ended.
+    ForgetPrevious,
     /// Records a failure, and rolls back to the previous revision.
     /// Without a permit, a host that has to restart for it waits.
     RollBack(Failure, Option<Permit>),
@@ -223,6 +226,10 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
     departure::plan(&mut planner);
     membership::clean_up(&mut planner);
     join_operations::clean_up(&mut planner);
+    if failure.is_none() {
+        blame::judge(&mut planner);
+        blame::end_watch(&mut planner);
+    }
 
     let in_progress = nodes.iter().filter(|node| node.stage.is_in_progress());
     let state = state::of(&planner.cluster, &planner.blocked, failure, order.as_ref());
@@ -232,6 +239,7 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
         remarks: order
             .iter()
             .flat_map(|order| turns::remarks(&planner.cluster, order))
+            .chain(health::remarks(&planner.cluster))
             .collect(),
         moves: planner.moves,
         blocked: planner.blocked,

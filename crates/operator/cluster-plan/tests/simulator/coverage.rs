@@ -32,10 +32,11 @@ pub(crate) enum Situation {
     ConfigurationRecreated,
     ActivationSuspended,
     ApprovalWithdrawn,
+    RolledBackLate,
 }
 
 impl Situation {
-    const ALL: [Self; 27] = [
+    const ALL: [Self; 28] = [
         Self::ControlPlaneUpdated,
         Self::WorkerUpdated,
         Self::RepairedDuringDrain,
@@ -63,6 +64,7 @@ impl Situation {
         Self::ConfigurationRecreated,
         Self::ActivationSuspended,
         Self::ApprovalWithdrawn,
+        Self::RolledBackLate,
     ];
 }
 

@@ -293,6 +293,10 @@ pub(crate) enum Quality {
 pub(crate) enum Component {
     Kubelet,
     ApiServer,
+    /// A DaemonSet's Pod, which only the comparison with the baseline covers.
+    Daemon,
+    /// The volumes of Pods, which no health check covers.
+    Mounts,
 }
 
 impl Quality {
@@ -314,7 +318,7 @@ impl Quality {
 
 pub(crate) fn any_event() -> impl Strategy<Value = Event> {
     let which = 0..16_usize;
-    let component = prop_oneof![Just(Component::Kubelet), Just(Component::ApiServer)];
+    let component = prop_oneof![2 => Just(Component::Kubelet), 2 => Just(Component::ApiServer), 1 => Just(Component::Daemon), 1 => Just(Component::Mounts)];
     let after = prop_oneof![Just(0), 1..=LATEST_BREAK];
     let breaks = (component, prop::option::weighted(0.3, which.clone()), after);
     let quality = prop_oneof![
@@ -323,7 +327,7 @@ pub(crate) fn any_event() -> impl Strategy<Value = Event> {
         1 => which.clone().prop_map(Quality::DoesNotEvaluate),
         1 => which.clone().prop_map(Quality::DoesNotActivate),
         2 => which.clone().prop_map(Quality::FailsAfterJoining),
-        4 => breaks.prop_map(|(component, machine, after)| Quality::Breaks { component, machine, after }),
+        6 => breaks.prop_map(|(component, machine, after)| Quality::Breaks { component, machine, after }),
     ];
     let plane = prop_oneof![Just(Plane::Control), Just(Plane::Data)];
     let choice = prop_oneof![Just(Choice::Every), Just(Choice::Even), Just(Choice::Odd)];

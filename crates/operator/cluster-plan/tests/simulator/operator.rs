@@ -31,6 +31,10 @@ pub(crate) struct Operator {
     status: Option<KubernetesClusterStatus>,
     /// The time since which the operator has seen each API server fail.
     pub(crate) failing_since: BTreeMap<MachineName, i64>,
+    /// Whether this process has evicted a Pod, and so follows its replacement.
+    pub(crate) has_evicted: bool,
+    /// The Node on which that replacement cannot start, and the time since which the operator has seen that.
+    pub(crate) stuck_pod: Option<(MachineName, i64)>,
     pub(crate) fails_next_action: bool,
     pub(crate) contact: Option<Contact>,
     /// The Nodes in the workload cluster's last response.
@@ -202,6 +206,7 @@ impl World {
             | Action::RenewPermit(configuration)
             | Action::RecordHealth(configuration)
             | Action::CompleteUpdate(configuration)
+            | Action::ForgetPreviousSpec(configuration)
             | Action::RollBackConfiguration { configuration, .. }
             | Action::RecordFailure { configuration, .. } => self.store(number, configuration),
             Action::DeleteConfiguration { name, .. } => {
@@ -272,6 +277,7 @@ impl World {
                 }
             }
             Action::EvictPod { machine, .. } => {
+                self.clusters[number].operator.has_evicted = true;
                 if let Some(node) = self.clusters[number].nodes.get_mut(machine) {
                     node.has_pod &= node.is_blocked_by_budget;
                 }
@@ -433,6 +439,7 @@ fn short(action: &Action) -> String {
         } => format!("join {machine} through {through}"),
         Action::UpdateJoinTarget(it) => format!("update join target of {}", it.name_any()),
         Action::RenewPermit(it) => format!("renew permit of {}", it.name_any()),
+        Action::ForgetPreviousSpec(it) => format!("forget previous spec of {}", it.name_any()),
         Action::CompleteUpdate(it) => format!("complete update of {}", it.name_any()),
         Action::RollBackConfiguration {
             configuration,

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
 
-use crate::events::{self, Event, Quality, Setup};
+use crate::events::{self, Component, Event, Quality, Setup};
 use crate::world::World;
 
 /// The maximum number of events in a random run.
@@ -35,6 +35,22 @@ const ROLLBACK: [Event; 7] = [
     },
 ];
 
+/// The start of some random runs. Random events rarely leave a rollout alone until an updated node is blamed.
+const LATE_FAILURE: [Event; 2] = [
+    Event::Push(
+        0,
+        Quality::Breaks {
+            component: Component::Mounts,
+            machine: None,
+            after: 0,
+        },
+    ),
+    Event::Run {
+        rounds: 36,
+        seconds: 10,
+    },
+];
+
 /// The complete input of a run.
 #[derive(Clone, Debug)]
 pub(crate) struct Script {
@@ -54,9 +70,21 @@ impl Script {
         let first = prop::option::weighted(0.25, bad_join);
         let events = prop::collection::vec(events::any_event(), 0..EVENTS);
         let tree = (events::any_setup(), first, events).new_tree(&mut runner);
-        let (setup, first, events) = tree.unwrap().current();
+        let (mut setup, mut first, events) = tree.unwrap().current();
         let last = ROLLBACK.into_iter().filter(|_| seed.is_multiple_of(25));
-        let events = first.into_iter().chain(events).chain(last).collect();
+        let fails_late = seed % 20 == 1;
+        if fails_late {
+            let shape = &mut setup.clusters[0];
+            (shape.workers, shape.drains) = (shape.workers.max(2), true);
+            (setup.starts_ready, first) = (true, None);
+        }
+        let late = LATE_FAILURE.into_iter().filter(|_| fails_late);
+        let events = first
+            .into_iter()
+            .chain(late)
+            .chain(events)
+            .chain(last)
+            .collect();
         Self { setup, events }
     }
 

@@ -92,6 +92,26 @@ fn a_broken_kubelet_stops_at_the_first_worker() {
 }
 
 #[test]
+fn a_commit_that_breaks_only_pods_is_left_on_no_node() {
+    for (component, step) in [
+        (Component::Daemon, "NodeReady"),
+        (Component::Mounts, "PodStart"),
+    ] {
+        let events = [push_that_breaks(component, 0), WORK, WORK];
+        let world = world_after(&Setup::one_cluster(Kubeadm, 3, 3), &events);
+        let status = world.clusters[0].object.status.as_ref().unwrap();
+        let message = status.rollout.clone().unwrap().message.unwrap();
+        assert!(message.contains(&format!("failed at {step}")), "{message}");
+        let mut hosts = world.hosts.values();
+        assert!(
+            !hosts.any(|it| it.is_broken(component, world.now)),
+            "{}",
+            world.recent_log()
+        );
+    }
+}
+
+#[test]
 fn a_failed_join_of_the_second_control_plane_keeps_the_quorum() {
     for distribution in [K3s, Kubeadm] {
         let mut setup = Setup::one_cluster(distribution, 3, 0);

@@ -7,15 +7,17 @@ use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason;
 use nico_cluster_plan::contact::Contact;
 use nico_cluster_plan::kubeconfig::Contents;
+use nico_cluster_plan::observed::components::{self, Examination, Kind, State};
 use nico_cluster_plan::observed::{
-    Etcd, EtcdMember, EtcdObject, KubeconfigState, Node, ObjectVersion, Observed, Problem,
-    Published, Source, View, Workload,
+    Etcd, EtcdMember, EtcdObject, FlakeEvaluation, KubeconfigState, Node, ObjectVersion, Observed,
+    Problem, Published, Source, StartingPod, View, Workload,
 };
 use nico_cluster_plan::plan::queries;
 use nico_distribution::ApiServer;
 use nico_etcd::MemberId;
 
-use crate::events::Distribution;
+use crate::configuration::machine_of;
+use crate::events::{Component, Distribution};
 use crate::world::{World, at};
 
 /// Seconds for which an API server has to fail before the operator treats it as down.
@@ -72,7 +74,53 @@ impl World {
             let responses = workers.filter_map(|it| Some((it.clone(), self.inspect(&it).ok()?)));
             observed.worker_inspections = responses.collect();
         }
+        if matches!(observed.workload, Workload::Reachable(_)) {
+            // The operator examines a staged machine once a plan would activate it.
+            let staged = observed.configurations.values().filter(|it| it.spec.hold);
+            let subjects = queries::machines_to_examine(&observed).into_iter();
+            let machines = subjects.map(|it| it.machine).chain(staged.map(machine_of));
+            observed.examinations = machines.map(|it| (it.clone(), self.examine(&it))).collect();
+        }
         observed
+    }
+
+    fn examine(&self, machine: &MachineName) -> Examination {
+        let host = &self.hosts[machine];
+        if !host.can_be_reached(self.now) {
+            return Err("connection timed out".to_owned());
+        }
+        Ok(vec![components::Component {
+            kind: Kind::DaemonSet,
+            name: "kube-system/daemon".to_owned(),
+            state: match host.is_broken(Component::Daemon, self.now) {
+                true => State::Down("is not ready".to_owned()),
+                false => State::Up(host.boots.to_string()),
+            },
+            restarted: None,
+        }])
+    }
+
+    /// The replacement of an evicted Pod, if it is scheduled to a node that cannot mount its volume.
+    fn stuck_pod(&mut self, number: usize, is_rollout: bool) -> Option<StartingPod> {
+        let cluster = &mut self.clusters[number];
+        let operator = &mut cluster.operator;
+        operator.has_evicted &= is_rollout;
+        let before = operator.stuck_pod.take();
+        let (machine, _) = cluster.nodes.iter().find(|(name, node)| {
+            let is_broken = self.hosts[*name].is_broken(Component::Mounts, self.now);
+            operator.has_evicted && is_broken && node.reports_ready && !node.unschedulable
+        })?;
+        let since = before
+            .filter(|it| it.0 == *machine)
+            .map_or(self.now, |it| it.1);
+        operator.stuck_pod = Some((machine.clone(), since));
+        Some(StartingPod {
+            workload: "default/db".to_owned(),
+            name: "default/db-0".to_owned(),
+            node: machine.to_string(),
+            problem: Some("mount failed".to_owned()),
+            since: at(since),
+        })
     }
 
     /// The hosts whose API server this operator has seen failing for less than `FAILURE_THRESHOLD` seconds.
@@ -156,6 +204,7 @@ impl World {
             just_failed: BTreeSet::new(),
             worker_inspections: BTreeMap::new(),
             examinations: BTreeMap::new(),
+            evaluation: FlakeEvaluation::Passed,
             operations: self.operations.clone(),
         }
     }
@@ -163,6 +212,7 @@ impl World {
     fn workload(&mut self, number: usize, with_leases: bool) -> Workload {
         let now = at(self.now);
         let is_reachable = self.responds(number);
+        let starting = Vec::from_iter(self.stuck_pod(number, with_leases));
         let cluster = &mut self.clusters[number];
         let was_uncertain = cluster.was_uncertain();
         let contact = &mut cluster.operator.contact;
@@ -218,6 +268,7 @@ impl World {
         });
         Workload::Reachable(View {
             refused_evictions: BTreeMap::new(),
+            starting,
             nodes,
             not_ready: None,
             etcd: match shows_etcd {

@@ -15,6 +15,7 @@ use serde_json::json;
 
 use crate::naming;
 use crate::observed::components::{Component, Kind, State};
+use crate::workload::evicted::SANDBOX_FAILURES;
 
 const NAMESPACE: &str = "kube-system";
 const PREFIX: &str = "nico-test-";
@@ -160,12 +161,8 @@ async fn start(client: &Client, node: &str, name: &str) -> Result<Outcome, kube:
         .list(&ListParams::default().fields(&warnings))
         .await?
         .into_iter();
-    let is_about_sandbox = |it: &Event| {
-        matches!(
-            it.reason.as_deref(),
-            Some("FailedCreatePodSandBox" | "NetworkNotReady" | "FailedCreatePodContainer")
-        )
-    };
+    let is_about_sandbox =
+        |it: &Event| SANDBOX_FAILURES.contains(&it.reason.as_deref().unwrap_or_default());
     let cause = events.rfind(is_about_sandbox).and_then(|it| it.message);
     Ok(Err(cause.map_or(NOT_STARTED.to_owned(), |it| {
         format!("it cannot start a Pod: {it}")

@@ -185,6 +185,9 @@ fn differences(current: &NixosConfigurationSpec, desired: &NixosConfigurationSpe
     if current.configuration_subdir != desired.configuration_subdir {
         found.push("configurationSubdir".to_owned());
     }
+    if current.recurse_submodules != desired.recurse_submodules {
+        found.push("recurseSubmodules".to_owned());
+    }
     if current.credentials_ref != desired.credentials_ref {
         found.push("credentialsRef".to_owned());
     }

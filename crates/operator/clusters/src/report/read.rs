@@ -14,6 +14,7 @@ use nico_api::{KubernetesCluster, Machine, NixosConfiguration, labels};
 use nico_cluster_plan::secrets::Secrets;
 use serde::de::DeserializeOwned;
 
+use crate::evaluations::Evaluations;
 use crate::examinations::Examinations;
 use crate::inspections::Inspections;
 use crate::naming;
@@ -50,6 +51,7 @@ pub async fn read(
         hosts: None,
         inspections: Inspections::default(),
         examinations: Examinations::default(),
+        evaluations: Evaluations::default(),
         workloads: Workloads::default(),
         kubeconfig_interval: settings.kubeconfig_interval,
     };
@@ -108,6 +110,7 @@ pub async fn without_secrets(
         just_failed: BTreeSet::new(),
         worker_inspections: BTreeMap::new(),
         examinations: BTreeMap::new(),
+        evaluation: crate::observed::FlakeEvaluation::Passed,
         operations: vec![],
     })
 }

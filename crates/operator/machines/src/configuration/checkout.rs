@@ -16,7 +16,7 @@ use super::files::File;
 use super::metrics::ConfigurationMetrics;
 use super::workspace::{Workspace, Workspaces};
 use super::{Settings, desired};
-use crate::git::{Export, Mirrors};
+use crate::git::{Export, Mirrors, Submodules};
 use crate::nix::{self, Provenance, Tree};
 
 /// The reason why a commit cannot be exported or completed.
@@ -100,8 +100,26 @@ impl Checkouts {
         credentials: &Credentials,
         commit: &CommitId,
     ) -> Result<Checkout, CheckoutError> {
+        self.export_with(repository, credentials, commit, None)
+            .await
+    }
+
+    /// Like [`export`](Self::export), for this value of `spec.recurseSubmodules`.
+    ///
+    /// # Errors
+    /// If the repository cannot be read or lacks the commit.
+    pub async fn export_with(
+        &self,
+        repository: &GitUrl,
+        credentials: &Credentials,
+        commit: &CommitId,
+        recurse_submodules: Option<bool>,
+    ) -> Result<Checkout, CheckoutError> {
         let mirror = self.mirrors.get(repository, credentials).map_err(failed)?;
-        let export = mirror.export(commit).await.map_err(failed)?;
+        let export = mirror
+            .export(commit, Submodules::of(recurse_submodules))
+            .await
+            .map_err(failed)?;
         Ok(Checkout {
             path: export.path().to_owned(),
             commit: commit.clone(),

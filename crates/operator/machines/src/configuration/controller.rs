@@ -31,6 +31,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::Guarded;
 use super::apply::ApplyError;
+use super::evaluator::Evaluator;
 use super::execute::{ExecuteError, execute};
 use super::observe::Observer;
 use super::plan::{RequeuePolicy, plan};
@@ -154,6 +155,7 @@ pub(crate) async fn run(
     settings: Settings,
     metrics: ConfigurationMetrics,
     reconciles: ReconcileMetrics,
+    evaluator: Evaluator,
 ) -> Result<(), Error> {
     let (attempts, home) = (settings.attempts(), settings.home());
     let workspaces = Workspaces::open(attempts.clone()).map_err(storage(&attempts))?;
@@ -177,6 +179,7 @@ pub(crate) async fn run(
         store: store.clone(),
         context: context.clone(),
     });
+    let _ = evaluator.0.set(Arc::clone(&reconciler));
     let _cleanup = AbortOnDropHandle::new(tokio::spawn(cleanup::run(Arc::clone(&reconciler))));
     let changes = MachineChanges::default();
     let by_machine = store.clone();

@@ -1,5 +1,6 @@
 //! The desired state of a configuration, read from its spec once and validated.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
@@ -16,7 +17,7 @@ use nico_runtime::category::Category;
 use super::files::Files;
 use super::flake_url::{self, FlakeUrl};
 use super::install::repeat_annotation;
-use crate::git;
+use crate::git::{self, Export, MirrorError, Mirrors, Submodules};
 use crate::hash::FieldHash;
 use crate::nix::Provenance;
 
@@ -41,6 +42,7 @@ pub(super) struct Request {
     credentials_for: GitUrl,
     /// Directory of `flake.nix`; empty for the root.
     pub(super) directory: String,
+    pub(super) submodules: Submodules,
     pub(super) attribute: FlakeAttribute,
     pub(super) action: ActivationAction,
     pub(super) confirm_timeout: Duration,
@@ -158,6 +160,7 @@ impl Request {
             repository,
             reference,
             directory: directory.unwrap_or_default(),
+            submodules: Submodules::of(spec.recurse_submodules),
             credentials_for,
             attribute,
             action: activation.action,
@@ -178,6 +181,15 @@ impl Request {
 }
 
 impl Request {
+    /// Identifies the evaluated part of a commit in hashes. Fetching submodules adds nothing, so that hashes of
+    /// earlier versions stay valid. No valid directory starts with a slash.
+    fn tree(&self) -> String {
+        match self.submodules {
+            Submodules::Fetch => self.directory.clone(),
+            Submodules::Skip => format!("/without-submodules/{}", self.directory),
+        }
+    }
+
     /// Returns the spec's credentials if they apply to the requested repository.
     pub(super) fn credentials(&self, given: &Credentials) -> Credentials {
         git::credentials_for(&self.credentials_for, &self.repository, given)
@@ -241,7 +253,7 @@ impl Desired {
         let configuration_hash = FieldHash::default()
             .field(format!("{:?}", request.purpose))
             .field(request.repository.as_str())
-            .field(&request.directory)
+            .field(request.tree())
             .field(request.attribute.as_str())
             .field(format!("{:?}{}", request.action, reboot(&request)))
             .field(&configuration.spec.machine_ref.name)
@@ -267,12 +279,18 @@ impl Desired {
 }
 
 impl Desired {
+    /// Fetches and exports the commit.
+    pub(super) async fn export(&self, mirrors: &Mirrors) -> Result<Arc<Export>, MirrorError> {
+        let mirror = mirrors.get(&self.request.repository, &self.credentials)?;
+        mirror.export(&self.commit, self.request.submodules).await
+    }
+
     /// Identifies the source of the tree that is evaluated. `revisions` is the commit's `revCount`.
     pub(super) fn provenance(&self, revisions: Option<u64>) -> Provenance {
         let sources = FieldHash::default()
             .field(self.request.repository.as_str())
             .field(self.commit.as_str())
-            .field(&self.request.directory)
+            .field(self.request.tree())
             // Credentials give access to private flake inputs, so configurations with different
             // credentials must not share an evaluation.
             .field(git::fingerprint(&self.credentials));

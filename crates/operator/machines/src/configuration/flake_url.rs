@@ -126,8 +126,8 @@ fn parameters(query: &str) -> Result<Parameters, String> {
             "rev" => found.commit = Some(value),
             "dir" => found.directory = Some(value),
             "host" => found.host = Some(value),
-            // Ignored: submodules are always fetched, and mirrors are shallow if the server allows
-            // it.
+            // Ignored: `spec.recurseSubmodules` decides on submodules, and mirrors are shallow if the
+            // server allows it.
             "submodules" | "shallow" | "allRefs" => {}
             _ => {
                 return Err(format!(

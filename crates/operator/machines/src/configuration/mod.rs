@@ -14,6 +14,7 @@
 //! - `host_errors`: recognizes problems of the host itself, such as a full disk
 //! - `related`: finds outputs of the same source tree that other configurations need
 //! - `workspace`: the private directory of an attempt
+//! - `evaluator`: evaluates a flake before any configuration of it exists
 //! - [`checkout`]: the same source trees, for a preview
 
 mod apply;
@@ -22,6 +23,7 @@ mod controller;
 mod delivery;
 mod desired;
 mod drift;
+mod evaluator;
 mod execute;
 mod exposure;
 mod files;
@@ -40,6 +42,7 @@ mod workspace;
 pub use crate::metrics::configurations as metrics;
 pub use controller::Error;
 pub(crate) use controller::run;
+pub use evaluator::Evaluator;
 pub use exposure::exposure_warning;
 pub use settings::{BuildOn, Settings};
 

@@ -206,7 +206,7 @@ impl Observer {
         )))
     }
 
-    async fn credentials(
+    pub(super) async fn credentials(
         &self,
         configuration: &NixosConfiguration,
     ) -> Result<Result<Credentials, Blocker>, kube::Error> {

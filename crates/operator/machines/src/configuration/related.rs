@@ -39,6 +39,7 @@ pub(super) fn outputs<'a>(
             let same = &desired.request;
             request.repository == same.repository
                 && request.directory == same.directory
+                && request.submodules == same.submodules
                 && (request.reference == same.reference
                     || request.reference == desired.commit.as_str())
         })

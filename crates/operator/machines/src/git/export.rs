@@ -1,4 +1,4 @@
-//! Exports the tree of a commit to the operator's disk, including its submodules.
+//! Exports the tree of a commit to the operator's disk, with or without its submodules.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
@@ -41,6 +41,25 @@ impl Drop for Export {
     }
 }
 
+/// The content of the submodules in an export.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Submodules {
+    /// Each submodule is fetched, recursively.
+    Fetch,
+    /// The directory of each submodule is empty, as it is for Nix.
+    Skip,
+}
+
+impl Submodules {
+    /// Reads `spec.recurseSubmodules`.
+    pub fn of(recurse: Option<bool>) -> Self {
+        match recurse {
+            None | Some(true) => Self::Fetch,
+            Some(false) => Self::Skip,
+        }
+    }
+}
+
 /// A submodule's path in the tree, and its export.
 type Part = (String, Arc<Export>);
 
@@ -50,18 +69,22 @@ impl Mirror {
     ///
     /// # Errors
     /// [`MirrorError`].
-    pub async fn export(&self, commit: &CommitId) -> Result<Arc<Export>, MirrorError> {
+    pub async fn export(
+        &self,
+        commit: &CommitId,
+        content: Submodules,
+    ) -> Result<Arc<Export>, MirrorError> {
         self.record_use(commit);
-        if let Some(export) = self.exported(commit) {
+        if let Some(export) = self.exported(commit, content) {
             return Ok(export);
         }
         let submodules = {
             let _storage = self.storage.lock().await;
             self.fetch(commit).await?;
-            match self.submodules(commit).await {
+            match self.submodules(commit, content).await {
                 Err(error) if error.may_be_corruption() => {
                     self.recreate(commit, &error).await?;
-                    self.submodules(commit).await?
+                    self.submodules(commit, content).await?
                 }
                 submodules => submodules?,
             }
@@ -75,7 +98,7 @@ impl Mirror {
             parts.push((submodule.path, export));
         }
         let _storage = self.storage.lock().await;
-        if let Some(export) = self.exported(commit) {
+        if let Some(export) = self.exported(commit, content) {
             return Ok(export);
         }
         let export = match self.write_tree(commit, &parts).await {
@@ -88,22 +111,28 @@ impl Mirror {
         let export = Arc::new(export);
         let mut exports = self.exports.lock().unwrap_or_else(PoisonError::into_inner);
         exports.retain(|_, export| export.strong_count() > 0);
-        exports.insert(commit.clone(), Arc::downgrade(&export));
+        exports.insert((commit.clone(), content), Arc::downgrade(&export));
         Ok(export)
     }
 
-    fn exported(&self, commit: &CommitId) -> Option<Arc<Export>> {
+    fn exported(&self, commit: &CommitId, content: Submodules) -> Option<Arc<Export>> {
         let exports = self.exports.lock().unwrap_or_else(PoisonError::into_inner);
-        exports.get(commit).and_then(Weak::upgrade)
+        exports
+            .get(&(commit.clone(), content))
+            .and_then(Weak::upgrade)
     }
 
-    async fn submodules(&self, commit: &CommitId) -> Result<Vec<Submodule>, MirrorError> {
+    async fn submodules(
+        &self,
+        commit: &CommitId,
+        content: Submodules,
+    ) -> Result<Vec<Submodule>, MirrorError> {
         const TASK: &str = "list a commit of";
         let mut command = self.git_in(&self.path());
         command.args(["ls-tree", "-r", "-z", commit.as_str()]);
         let entries = self.run(TASK, command).await?;
         let entries = String::from_utf8_lossy(&entries);
-        if !entries.contains("160000 commit ") {
+        if content == Submodules::Skip || !entries.contains("160000 commit ") {
             return Ok(Vec::new());
         }
         let is_named = entries.contains("\t.gitmodules\0");
@@ -140,7 +169,10 @@ impl Mirror {
         // The set of mirrors is dropped only at shutdown.
         let siblings = self.siblings.upgrade().ok_or(MirrorError::ShuttingDown)?;
         let mirror = siblings.get(&url, &credentials).map_err(failed)?;
-        mirror.export(&submodule.commit).await.map_err(failed)
+        mirror
+            .export(&submodule.commit, Submodules::Fetch)
+            .await
+            .map_err(failed)
     }
 
     /// Writes the tree to a temporary directory and renames it, so that an export is never partial.

@@ -12,7 +12,7 @@ use nico_process::{ProgramError, Redactor};
 use tokio::process::Command;
 
 use super::error::MirrorError;
-use super::export::Export;
+use super::export::{Export, Submodules};
 use super::large_files;
 use super::mirrors::{Set, Settings};
 use crate::metrics::configurations::ConfigurationMetrics;
@@ -47,7 +47,7 @@ pub struct Mirror {
     lookups: Mutex<HashMap<String, Arc<tokio::sync::Mutex<Option<Lookup>>>>>,
     /// Locked while the mirror on disk is modified.
     pub(super) storage: tokio::sync::Mutex<()>,
-    pub(super) exports: Mutex<HashMap<CommitId, Weak<Export>>>,
+    pub(super) exports: Mutex<HashMap<(CommitId, Submodules), Weak<Export>>>,
     pub(super) exported_before: AtomicU64,
     /// The time of the last use of each commit.
     used: Mutex<HashMap<CommitId, Instant>>,

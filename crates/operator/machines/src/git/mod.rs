@@ -18,7 +18,7 @@ mod submodules;
 pub(crate) mod tests;
 
 pub use error::MirrorError;
-pub use export::Export;
+pub use export::{Export, Submodules};
 pub use mirror::Freshness;
 pub(crate) use mirrors::fingerprint;
 pub use mirrors::{Mirrors, Settings};

@@ -91,7 +91,10 @@ mod tests {
             (&third, Some(3)),
             (&origin.commit("five"), Some(5)),
         ] {
-            let export = mirror.export(commit).await.unwrap();
+            let export = mirror
+                .export(commit, crate::git::Submodules::Fetch)
+                .await
+                .unwrap();
             assert_eq!(export.revisions(), expected, "{commit}");
         }
     }

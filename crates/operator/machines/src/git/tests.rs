@@ -162,7 +162,10 @@ async fn a_commit_is_exported_once_and_removed_after_its_last_use() {
     let fixture = fixture();
     let mirror = fixture.mirror();
     let commit = mirror.resolve("main", Freshness::Shared).await.unwrap();
-    let (one, other) = tokio::join!(mirror.export(&commit), mirror.export(&commit));
+    let (one, other) = tokio::join!(
+        mirror.export(&commit, Submodules::Fetch),
+        mirror.export(&commit, Submodules::Fetch)
+    );
     let (one, other) = (one.unwrap(), other.unwrap());
     assert_eq!(one.path(), other.path());
     let path = one.path().to_owned();
@@ -174,7 +177,7 @@ async fn a_commit_is_exported_once_and_removed_after_its_last_use() {
     assert!(path.exists());
     drop(other);
     assert!(!path.exists());
-    let again = mirror.export(&commit).await.unwrap();
+    let again = mirror.export(&commit, Submodules::Fetch).await.unwrap();
     assert!(again.path().join("dir/file").exists());
 }
 
@@ -186,7 +189,7 @@ async fn a_fetched_commit_is_still_exported_after_the_origin_prunes_it() {
     let fixture = fixture();
     let mirror = fixture.mirror();
     let lost = mirror.resolve("main", Freshness::Shared).await.unwrap();
-    drop(mirror.export(&lost).await.unwrap());
+    drop(mirror.export(&lost, Submodules::Fetch).await.unwrap());
     fixture
         .origin
         .git(&["commit", "--quiet", "--amend", "-m", "amended"]);
@@ -194,7 +197,7 @@ async fn a_fetched_commit_is_still_exported_after_the_origin_prunes_it() {
         .origin
         .git(&["reflog", "expire", "--expire=now", "--all"]);
     fixture.origin.git(&["gc", "--quiet", "--prune=now"]);
-    assert!(mirror.export(&lost).await.is_ok());
+    assert!(mirror.export(&lost, Submodules::Fetch).await.is_ok());
 }
 
 /// Returns the directory of the only mirror.
@@ -274,11 +277,11 @@ async fn a_corrupt_mirror_is_recreated() {
         let fixture = fixture();
         let mirror = fixture.mirror();
         let commit = mirror.resolve("main", Freshness::Shared).await.unwrap();
-        drop(mirror.export(&commit).await.unwrap());
+        drop(mirror.export(&commit, Submodules::Fetch).await.unwrap());
         let next = fixture.origin.commit("two");
         damage(&on_disk(&fixture), &[&commit, &next]);
         for (commit, content) in [(&commit, "one"), (&next, "two")] {
-            let export = mirror.export(commit).await;
+            let export = mirror.export(commit, Submodules::Fetch).await;
             let export = export.unwrap_or_else(|error| panic!("{name}, {content}: {error}"));
             let read = std::fs::read_to_string(export.path().join("dir/file")).unwrap();
             assert_eq!(read, content, "{name}");
@@ -294,22 +297,22 @@ async fn fetched_commits_survive_the_loss_of_the_repository() {
     let fixture = fixture();
     let mirror = fixture.mirror();
     let fetched = mirror.resolve("main", Freshness::Shared).await.unwrap();
-    drop(mirror.export(&fetched).await.unwrap());
+    drop(mirror.export(&fetched, Submodules::Fetch).await.unwrap());
     let missed = fixture.origin.commit("two");
     let (here, away) = (
         fixture.origin.0.path(),
         fixture.directory.path().join("away"),
     );
     std::fs::rename(here, &away).unwrap();
-    let error = mirror.export(&missed).await.unwrap_err();
+    let error = mirror.export(&missed, Submodules::Fetch).await.unwrap_err();
     let is_not_found = matches!(
         error,
         MirrorError::Remote(GitError::RepositoryNotFound { .. })
     );
     assert!(is_not_found, "{error}");
-    drop(mirror.export(&fetched).await.unwrap());
+    drop(mirror.export(&fetched, Submodules::Fetch).await.unwrap());
     std::fs::rename(&away, here).unwrap();
-    drop(mirror.export(&missed).await.unwrap());
+    drop(mirror.export(&missed, Submodules::Fetch).await.unwrap());
 }
 
 #[tokio::test]
@@ -320,7 +323,7 @@ async fn a_force_pushed_branch_is_followed() {
     let fixture = fixture();
     let mirror = fixture.mirror();
     let first = mirror.resolve("main", Freshness::Now).await.unwrap();
-    drop(mirror.export(&first).await.unwrap());
+    drop(mirror.export(&first, Submodules::Fetch).await.unwrap());
     fixture
         .origin
         .git(&["checkout", "--quiet", "--orphan", "other"]);
@@ -328,7 +331,7 @@ async fn a_force_pushed_branch_is_followed() {
     fixture.origin.git(&["branch", "--force", "main", "other"]);
     let second = mirror.resolve("main", Freshness::Now).await.unwrap();
     assert_eq!(second, forced);
-    let export = mirror.export(&second).await.unwrap();
+    let export = mirror.export(&second, Submodules::Fetch).await.unwrap();
     let read = std::fs::read_to_string(export.path().join("dir/file")).unwrap();
     assert_eq!(read, "another history");
 }
@@ -351,7 +354,10 @@ async fn nested_submodules_are_exported() {
     add(&fixture.origin, &middle, "parts/middle");
     let mirror = fixture.mirror();
     let commit = mirror.resolve("main", Freshness::Shared).await.unwrap();
-    let (one, other) = tokio::join!(mirror.export(&commit), mirror.export(&commit));
+    let (one, other) = tokio::join!(
+        mirror.export(&commit, Submodules::Fetch),
+        mirror.export(&commit, Submodules::Fetch)
+    );
     assert_eq!(one.as_ref().unwrap().path(), other.unwrap().path());
     let export = one.unwrap();
     for path in [
@@ -362,6 +368,9 @@ async fn nested_submodules_are_exported() {
         let read = std::fs::read_to_string(export.path().join(path)).unwrap();
         assert_eq!(read, "one", "{path}");
     }
+    let plain = mirror.export(&commit, Submodules::Skip).await.unwrap();
+    let skipped = std::fs::read_dir(plain.path().join("parts/middle"));
+    assert_eq!(skipped.unwrap().count(), 0);
 
     let absent = format!("160000,{},parts/middle", "0123456789".repeat(4));
     fixture
@@ -371,7 +380,7 @@ async fn nested_submodules_are_exported() {
         .origin
         .git(&["commit", "--quiet", "-m", "no such commit"]);
     let broken = fixture.origin.git(&["rev-parse", "HEAD"]).parse().unwrap();
-    let error = mirror.export(&broken).await.unwrap_err();
+    let error = mirror.export(&broken, Submodules::Fetch).await.unwrap_err();
     assert!(error.to_string().contains("parts/middle"), "{error}");
 }
 
@@ -390,7 +399,7 @@ async fn an_unused_mirror_is_removed() {
     let mirrors = open(keeping(Duration::from_secs(3600)));
     let mirror = mirrors.get(&origin.url(), &Credentials::Anonymous).unwrap();
     let commit = mirror.resolve("main", Freshness::Shared).await.unwrap();
-    drop(mirror.export(&commit).await.unwrap());
+    drop(mirror.export(&commit, Submodules::Fetch).await.unwrap());
     drop(mirror);
     mirrors.remove_unused().unwrap();
     assert_ne!(on_disk(), 0, "it was used just now");
@@ -408,7 +417,7 @@ async fn an_unused_mirror_is_removed() {
     mirrors.remove_unused().unwrap();
     assert_eq!(on_disk(), 0);
     let mirror = mirrors.get(&origin.url(), &Credentials::Anonymous).unwrap();
-    drop(mirror.export(&commit).await.unwrap());
+    drop(mirror.export(&commit, Submodules::Fetch).await.unwrap());
 }
 
 /// Lists the commit objects in the only mirror.
@@ -445,10 +454,10 @@ async fn unused_commits_are_removed_from_a_mirror_that_is_in_use() {
     let mirror = fixture.mirror();
     let first_use = std::time::Instant::now();
     let mut all = vec![mirror.resolve("main", Freshness::Now).await.unwrap()];
-    drop(mirror.export(&all[0]).await.unwrap());
+    drop(mirror.export(&all[0], Submodules::Fetch).await.unwrap());
     for content in ["two", "three"] {
         let commit = fixture.origin.commit(content);
-        drop(mirror.export(&commit).await.unwrap());
+        drop(mirror.export(&commit, Submodules::Fetch).await.unwrap());
         all.push(commit);
     }
     let last_use = std::time::Instant::now();
@@ -465,7 +474,7 @@ async fn unused_commits_are_removed_from_a_mirror_that_is_in_use() {
     assert_eq!(commits(&fixture), [newest.as_str()]);
     // A removed commit is fetched again on demand.
     for (commit, content) in all.iter().zip(["one", "two", "three"]) {
-        let export = mirror.export(commit).await.unwrap();
+        let export = mirror.export(commit, Submodules::Fetch).await.unwrap();
         let read = std::fs::read_to_string(export.path().join("dir/file")).unwrap();
         assert_eq!(read, content);
     }
@@ -490,7 +499,7 @@ async fn missing_references_commits_and_repositories_have_distinct_errors() {
         "{failure:?}"
     );
     let absent: CommitId = "0123456789".repeat(4).parse().unwrap();
-    let error = mirror.export(&absent).await.unwrap_err();
+    let error = mirror.export(&absent, Submodules::Fetch).await.unwrap_err();
     assert!(
         matches!(error, MirrorError::CommitNotFound { .. }),
         "{error}"

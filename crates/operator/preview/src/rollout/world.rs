@@ -214,6 +214,7 @@ impl<'a> World<'a> {
             | Action::UpdateJoinTarget(configuration)
             | Action::RenewPermit(configuration)
             | Action::RecordHealth(configuration)
+            | Action::ForgetPreviousSpec(configuration)
             | Action::RollBackConfiguration { configuration, .. }
             | Action::RecordFailure { configuration, .. } => self.store(*configuration),
             Action::DrainNode {

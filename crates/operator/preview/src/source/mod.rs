@@ -38,6 +38,8 @@ pub(crate) struct Repository {
     credentials: Credentials,
     /// The commits of the repository that the operator has deployed.
     deployed: BTreeSet<String>,
+    /// The value of `spec.recurseSubmodules`.
+    pub(crate) recurse_submodules: Option<bool>,
 }
 
 /// The previewed files.
@@ -54,7 +56,7 @@ pub(crate) struct Sources {
     allow_file_urls: bool,
     local: Option<LocalRepository>,
     working_tree: Option<(TempDir, Revision)>,
-    fetched: HashMap<CommitId, Rc<Checkout>>,
+    fetched: HashMap<(CommitId, Option<bool>), Rc<Checkout>>,
     /// Reads only from servers, so that a submodule cannot name a directory on this host.
     pub(crate) checkouts: Checkouts,
     local_checkouts: Checkouts,
@@ -78,6 +80,7 @@ impl Repository {
             url: url.map_err(|error| Error::Other(format!("gitRepo is invalid: {error}")))?,
             credentials: credentials.unwrap_or(Credentials::Anonymous),
             deployed,
+            recurse_submodules: None,
         })
     }
 }
@@ -92,10 +95,9 @@ impl Sources {
                 (Some(local), Some(copy))
             }
         };
-        let copies = working_tree.iter().map(|(_, it)| Rc::clone(&it.checkout));
         let unusable = |error: CheckoutError| Error::Other(error.to_string());
         Ok(Self {
-            fetched: copies.map(|it| (it.commit.clone(), it)).collect(),
+            fetched: HashMap::new(),
             target,
             allow_file_urls,
             local,
@@ -189,14 +191,20 @@ impl Sources {
         repository: &Repository,
         commit: &CommitId,
     ) -> Result<Rc<Checkout>, Error> {
-        if let Some(known) = self.fetched.get(commit) {
+        let key = (commit.clone(), repository.recurse_submodules);
+        let copy = self.working_tree.as_ref().map(|(_, it)| &it.checkout);
+        if let Some(known) = copy
+            .filter(|it| it.commit == *commit)
+            .or(self.fetched.get(&key))
+        {
             return Ok(Rc::clone(known));
         }
         let checkout = match self.export_locally(commit).await {
             Some(checkout) => checkout,
             None => {
                 let checkouts = self.checkouts_for(repository)?;
-                let export = checkouts.export(&repository.url, &repository.credentials, commit);
+                let export =
+                    checkouts.export_with(&repository.url, &repository.credentials, commit, key.1);
                 export.await.map_err(|error| {
                     Error::Other(format!(
                         "cannot fetch commit {}: {error}; run this command in a clone that has the commit \
@@ -206,7 +214,7 @@ impl Sources {
                 })?
             }
         };
-        let entry = self.fetched.entry(commit.clone());
+        let entry = self.fetched.entry(key);
         Ok(Rc::clone(entry.or_insert(checkout.into())))
     }
 

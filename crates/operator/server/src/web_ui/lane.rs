@@ -78,7 +78,7 @@ impl Stage {
     fn of_failure(step: &str) -> Self {
         match step {
             "Drain" => Self::Drain,
-            "NodeReady" => Self::Verify,
+            "NodeReady" | "PodStart" => Self::Verify,
             _ => serde_json::from_value(step.into()).map_or(Self::Activate, Self::of),
         }
     }

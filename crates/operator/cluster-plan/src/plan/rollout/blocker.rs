@@ -31,6 +31,8 @@ pub enum Blocker {
     OthersNotStaged(Vec<MachineName>),
     #[error("{} must {} first", list(.1), completion(*.0))]
     AnotherChangeFirst(Change, Vec<MachineName>),
+    #[error("Pods have not started on {} since {} update", list(.0), if .0.len() == 1 { "its" } else { "their" })]
+    PodsStarting(Vec<MachineName>),
     #[error("an etcd member is being removed")]
     MemberRemovalFirst,
     #[error("the cluster does not have all requested machines yet")]
@@ -109,9 +111,10 @@ impl Blocker {
             Self::SourceUnresolved => Reason::SourceUnresolved,
             Self::StateUnknown(_) => Reason::StateUnknown,
             Self::NotStaged(_) | Self::OthersNotStaged(_) => Reason::NotStaged,
-            Self::AnotherChangeFirst(..) | Self::MemberRemovalFirst | Self::NodeRemains => {
-                Reason::AnotherChangeFirst
-            }
+            Self::AnotherChangeFirst(..)
+            | Self::PodsStarting(_)
+            | Self::MemberRemovalFirst
+            | Self::NodeRemains => Reason::AnotherChangeFirst,
             Self::MachinesMissing => Reason::MachinesMissing,
             Self::ControlPlaneUnhealthy(_) | Self::NoOtherControlPlane => {
                 Reason::ControlPlaneUnhealthy

@@ -13,7 +13,7 @@ use crate::plan::readiness::MachineState;
 use super::blocker::{Blocker, after, names};
 use super::cluster::{ClusterState, RolloutNode};
 use super::input::Leaving;
-use super::{join_rules, outage, removal_rules, restart_rules, skew};
+use super::{blame, join_rules, outage, removal_rules, restart_rules, skew};
 
 /// Proof that a disruption has passed the check. It expires, because the cluster's health may change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,6 +86,7 @@ pub(super) fn check(
             blockers.extend(unstaged.map(Blocker::OthersNotStaged));
             blockers.extend(join_rules::earlier_installation(cluster, machine));
             blockers.extend(baseline::error(machine).map(Blocker::StateUnknown));
+            blockers.extend(blame::blocker(cluster, machine));
             blockers.extend(outage::nothing_to_join(input, machine));
             blockers.extend(outage::unverified_commit(input, machine));
             blockers.extend(operation_on(machine));

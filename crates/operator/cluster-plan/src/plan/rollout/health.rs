@@ -12,6 +12,7 @@ use crate::plan::readiness::{ConfigurationState, MachineState};
 use crate::plan::version::Version;
 
 use super::blocker::Blocker;
+use super::cluster::{ClusterState, RolloutNode};
 use super::input::RolloutInput;
 use super::{Move, Planner};
 
@@ -38,6 +39,24 @@ pub(super) fn check_for(input: &RolloutInput<'_>, machine: &MachineState) -> Hea
         phase,
         ..HealthCheck::default()
     }
+}
+
+/// A warning for each running health check that skips a test.
+pub(super) fn remarks(cluster: &ClusterState<'_>) -> Vec<String> {
+    let remark = |machine: &MachineState| {
+        let skipped = machine
+            .annotations
+            .health_check
+            .before
+            .as_ref()?
+            .skipped_tests()?;
+        let name = &machine.machine;
+        Some(format!(
+            "the health check of {name} skips {skipped}, which failed before its update"
+        ))
+    };
+    let changing = cluster.that(RolloutNode::is_changing);
+    changing.into_iter().filter_map(remark).collect()
 }
 
 /// Stores the progress of every running health check.

@@ -8,7 +8,7 @@ use crate::plan::disruptive_operation::Operation;
 use crate::plan::readiness::ApplyError;
 
 use super::disruption::{self, Disruption, Permit};
-use super::{Move, Planner, Stage};
+use super::{Move, Planner, Stage, blame};
 
 /// Repeats the check for each attempt that is suspended, or would be soon.
 pub(super) fn renew(planner: &mut Planner<'_>) {
@@ -19,9 +19,10 @@ pub(super) fn renew(planner: &mut Planner<'_>) {
         let is_running = machine.progress().map(|it| it.error) == Some(ApplyError::None);
         let expires_soon = machine.permit_expires.is_some_and(|it| it < soon);
         let is_due = machine.awaits_permit() || is_running && expires_soon;
+        let is_late = machine.annotations.failure.iter().any(blame::is_late);
         let (change, what) = match node.stage {
             _ if !is_due || !machine.host.is_available => continue,
-            Stage::Failed { .. } if !machine.updated => {
+            Stage::Failed { .. } if !machine.updated && !is_late => {
                 (Change::Update, Disruption::RollBack(machine))
             }
             Stage::Failed { .. } | Stage::Changing { .. } => {

@@ -6,6 +6,7 @@ use nico_api::reason::{BlockerClass, BlockerReason};
 
 use crate::plan::annotations::Failure;
 
+use super::blame;
 use super::blocker::Blocked;
 use super::cluster::{ClusterState, RolloutNode};
 use super::order::Order;
@@ -61,7 +62,7 @@ pub(super) fn of(
     if let Some((machine, failure)) = failure {
         return State::Failed { machine, failure };
     }
-    if !any(|node| node.stage.is_part_of_rollout()) {
+    if !any(|node| node.stage.is_part_of_rollout()) && !blame::has_suspect(cluster) {
         return if !input.leaving.is_empty() {
             State::Leaving {
                 is_drain_blocked: is_drain_blocked(Change::Remove),
@@ -85,7 +86,7 @@ pub(super) fn of(
         State::DrainBlocked
     } else if waits_after_drain {
         State::Unhealthy
-    } else if any(|node| node.stage.is_in_progress()) {
+    } else if any(|node| node.stage.is_in_progress()) || blame::has_suspect(cluster) {
         State::Changing
     } else if input.paused {
         State::Paused

@@ -1,5 +1,6 @@
 //! Tests for the rules of a rollout, mostly as tables of small clusters. This file has the fixtures.
 
+mod blame;
 mod control_plane;
 mod credentials;
 mod disruptions;
@@ -72,7 +73,7 @@ pub(in crate::plan) fn member(line: &str) -> MachineState {
         }),
         "changing" => ConfigurationState::Behind(progress(ApplyError::None)),
         "not-activated" => ConfigurationState::Behind(progress(ApplyError::NotActivated)),
-        "old" | "activated" | "verified" | "current" | "failed" | "drifted" => {
+        "old" | "activated" | "verified" | "updated" | "current" | "failed" | "drifted" => {
             ConfigurationState::Applied
         }
         _ => panic!("{line}"),
@@ -100,7 +101,10 @@ pub(in crate::plan) fn member(line: &str) -> MachineState {
         references_secret_directly: false,
         has_old_token: false,
         runs_desired: false,
-        runs_commit: matches!(state, "drifted" | "current" | "activated" | "verified"),
+        runs_commit: matches!(
+            state,
+            "drifted" | "updated" | "current" | "activated" | "verified"
+        ),
 
         node: match health {
             "down" => NodeState::NotReady("kubelet stopped posting status".to_owned()),
@@ -142,7 +146,7 @@ pub(in crate::plan) fn member(line: &str) -> MachineState {
             },
             changing_since: in_progress.then(|| since(10)).flatten(),
             failure: (state == "failed").then(failure),
-            previous: (!state.starts_with("new"))
+            previous: (!state.starts_with("new") && state != "current")
                 .then(|| serde_json::to_string(&NixosConfigurationSpec::default()).unwrap()),
         },
     }
@@ -347,6 +351,7 @@ impl Case {
             Move::RemoveEtcdMember { .. } => "remove a member from",
             Move::Activate(..) => "activate",
             Move::Complete => "complete",
+            Move::ForgetPrevious => "forget previous spec of",
             Move::RollBack(_, Some(_)) => "roll back",
             Move::RollBack(_, None) => "defer rollback of",
             Move::Renew(_) => "renew permit of",

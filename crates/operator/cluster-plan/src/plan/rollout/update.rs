@@ -8,7 +8,7 @@ use crate::plan::readiness::MachineState;
 use super::blocker::Blocker;
 use super::cluster::RolloutNode;
 use super::disruption::Disruption;
-use super::{Move, Planner, Stage, drain, failure, health};
+use super::{Move, Planner, Stage, blame, drain, failure, health};
 
 /// Advances the updates that are in progress. After a failure, no drained node is activated.
 pub(super) fn advance(planner: &mut Planner<'_>, has_failed: bool) {
@@ -27,7 +27,10 @@ fn advance_drain(planner: &mut Planner<'_>, machine: &MachineState) {
         planner.block(machine, Change::Update, [Blocker::Draining(None)]);
         return;
     };
-    if pods.is_empty() {
+    if blame::has_suspect(&planner.cluster) && machine.facts.is_serving() {
+        let blocker = blame::blocker(&planner.cluster, machine);
+        planner.block(machine, Change::Update, blocker);
+    } else if pods.is_empty() {
         // Another node may have gone down during the drain.
         if let Some(permit) = planner.permit(machine, Change::Update, Disruption::Update(machine)) {
             planner.cluster.activate(machine);

@@ -13,7 +13,7 @@ use serde_json::json;
 
 use super::{action_names, condition, push};
 use crate::fixtures::{World, at, name, named, reachable};
-use crate::observed::{Drain, KubeconfigState, Node, OwnedSecret, Workload};
+use crate::observed::{Drain, FlakeEvaluation, KubeconfigState, Node, OwnedSecret, Workload};
 use crate::plan::queries;
 
 const SERVERS: [&str; 3] = ["cp-01", "cp-02", "cp-03"];
@@ -135,6 +135,27 @@ fn hosts_are_queried_before_they_have_a_configuration() {
         queries::first_kubeconfig(&world.observed),
         SERVERS.map(name)
     );
+}
+
+#[test]
+fn the_operator_evaluates_every_system_before_it_asks_for_the_confirmation() {
+    let outputs = |world: &World| {
+        let configurations = queries::configurations_to_evaluate(&world.observed);
+        Vec::from_iter(configurations.into_iter().map(|it| it.spec.flake))
+    };
+    assert_eq!(outputs(&pending()), MACHINES.map(|it| format!("#{it}")));
+    assert_eq!(outputs(&adopted()), NOTHING);
+    for (evaluation, reason) in [
+        (FlakeEvaluation::Running, "AdoptionEvaluating"),
+        (
+            FlakeEvaluation::Failed("denied".to_owned()),
+            "AdoptionBlocked",
+        ),
+    ] {
+        let mut world = pending();
+        world.observed.evaluation = evaluation;
+        assert_eq!(ready(&world).0, reason);
+    }
 }
 
 #[test]

@@ -87,8 +87,10 @@ impl World {
             }
         })?;
         // A rollback is not checked, because the failed update already counts against the worker budget.
-        if RolloutAnnotations::of(configuration).failure.is_none() {
-            invariants::of_budget(self, number, machine, &decision)?;
+        match RolloutAnnotations::of(configuration).failure {
+            None => invariants::of_budget(self, number, machine, &decision)?,
+            Some(it) if it.step == "PodStart" => self.coverage.record(Situation::RolledBackLate),
+            Some(_) => {}
         }
         if fails {
             return Ok(Reason::RolledBack);

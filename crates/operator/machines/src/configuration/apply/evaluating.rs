@@ -15,10 +15,8 @@ use crate::nix::{Evaluated, Tree};
 
 impl Run<'_> {
     pub(super) async fn export(&self) -> Result<Arc<Export>, StepError> {
-        let desired = &self.attempt.desired;
         let mirrors = &self.reconciler.observer.mirrors;
-        let mirror = mirrors.get(&desired.request.repository, &desired.credentials)?;
-        Ok(mirror.export(&desired.commit).await?)
+        Ok(self.attempt.desired.export(mirrors).await?)
     }
 
     pub(super) async fn create_workspace(&self, export: &Path) -> Result<Workspace, StepError> {

@@ -9,6 +9,7 @@ use prometheus_client::registry::Registry;
 use tempfile::TempDir;
 
 use super::*;
+use crate::git::Submodules;
 use crate::git::tests::{Origin, git_is_missing, open, settings};
 use crate::nix::tests::{nix_in, nix_is_missing};
 use crate::nix::{Nix, Provenance, Tree};
@@ -55,7 +56,11 @@ impl Fixture {
         let operator = TempDir::new().unwrap();
         let mirrors = open(settings(operator.path()));
         let mirror = mirrors.get(&self.origin.url(), &Credentials::Anonymous);
-        let export = mirror.unwrap().export(commit).await.unwrap();
+        let export = mirror
+            .unwrap()
+            .export(commit, Submodules::Fetch)
+            .await
+            .unwrap();
         let all = Workspaces::open(operator.path().join("attempts")).unwrap();
         let workspace = all.create(export.path(), subdirectory, files.to_vec());
         let workspace = workspace.await.unwrap();

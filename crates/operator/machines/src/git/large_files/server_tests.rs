@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 use tempfile::TempDir;
 
 use super::super::tests::{Origin, git_is_missing, open, settings};
-use super::super::{Mirrors, Settings};
+use super::super::{Mirrors, Settings, Submodules};
 use super::*;
 use crate::hash::hexadecimal;
 
@@ -54,7 +54,7 @@ impl Fixture {
         let token = Credentials::Token(LOGIN.1.to_owned());
         let url = self.server.url(".git").parse().unwrap();
         let mirror = self.mirrors.get(&url, &token)?;
-        let export = mirror.export(commit).await?;
+        let export = mirror.export(commit, Submodules::Fetch).await?;
         Ok(fs::read_to_string(export.path().join(path)).unwrap())
     }
 }

@@ -1,0 +1,73 @@
+//! Evaluates configurations that do not exist yet, with the credentials, caches and limits of the controller.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use nico_api::NixosConfiguration;
+use nico_api::names::FlakeAttribute;
+use nico_runtime::causes::chain;
+use tokio::sync::SetOnce;
+
+use super::controller::Reconciler;
+use super::desired::{Desired, Purpose, Request};
+use super::files::Files;
+use super::step_error::StepError;
+use crate::nix::Tree;
+
+/// Tests whether the operator can fetch and evaluate a flake. No host is contacted.
+#[derive(Clone, Default)]
+pub struct Evaluator(pub(super) Arc<SetOnce<Arc<Reconciler>>>);
+
+impl Evaluator {
+    /// Evaluates outputs of one source tree, without additional files. Each `spec.ref` must be a commit.
+    ///
+    /// # Errors
+    /// The message that the first of them to fail would have in its status.
+    pub async fn evaluate(&self, configurations: &[NixosConfiguration]) -> Result<(), String> {
+        let reconciler = self.0.wait().await;
+        let read = |it| Request::read(it, Purpose::Install).map_err(|blocker| blocker.message);
+        let requests: Vec<Request> = configurations.iter().map(read).collect::<Result<_, _>>()?;
+        let (Some(first), Some(request)) = (configurations.first(), requests.first()) else {
+            return Ok(());
+        };
+        let credentials = reconciler.observer.credentials(first).await;
+        let credentials = (credentials.map_err(|error| chain(&error))?).map_err(|it| it.message)?;
+        let commit = request.reference.parse().map_err(|error| chain(&error))?;
+        let desired = Desired::new(
+            first,
+            request.clone(),
+            credentials,
+            commit,
+            Files::default(),
+        );
+        let outputs = requests.into_iter().map(|it| it.attribute).collect();
+        let evaluated = evaluate(reconciler, &desired, &outputs).await;
+        evaluated.map_err(|error| chain(&error))
+    }
+}
+
+async fn evaluate(
+    reconciler: &Reconciler,
+    desired: &Desired,
+    outputs: &BTreeSet<FlakeAttribute>,
+) -> Result<(), StepError> {
+    let export = desired.export(&reconciler.observer.mirrors).await?;
+    let directory = &desired.request.directory;
+    let workspace = reconciler
+        .workspaces
+        .create(export.path(), directory, vec![]);
+    let workspace = workspace.await?;
+    let tree = Tree {
+        root: &workspace.tree(),
+        directory,
+        entry: &workspace.path().join("entry"),
+        provenance: &desired.provenance(export.revisions()),
+    };
+    for output in outputs {
+        let redactor = &desired.files.redactor;
+        (reconciler.nix)
+            .evaluate(&tree, output, false, outputs, redactor)
+            .await?;
+    }
+    Ok(())
+}
