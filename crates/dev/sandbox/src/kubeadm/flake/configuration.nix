@@ -32,6 +32,14 @@ let
     periodSeconds = 2;
     failureThreshold = 120;
   };
+  probeEarly = name: {
+    spec.containers = [
+      {
+        inherit name;
+        startupProbe = earlyStartupProbe;
+      }
+    ];
+  };
 in
 {
   nodeRegistration = {
@@ -115,5 +123,8 @@ in
       name = "kube-apiserver";
       startupProbe = earlyStartupProbe;
     };
+    # A restarted kubelet repeats these probes, and the health check waits for them.
+    "kube-controller-manager.json" = probeEarly "kube-controller-manager";
+    "kube-scheduler.json" = probeEarly "kube-scheduler";
   };
 }
