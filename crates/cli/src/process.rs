@@ -87,7 +87,9 @@ impl Process {
             LogFormat::Text => telemetry::LogFormat::Text,
             LogFormat::Json => telemetry::LogFormat::Json,
         };
-        Ok(telemetry::start(format, "info,kube=warn")?)
+        // kube logs each response with a 5xx status as an error, even the one that the test of the Pod network expects.
+        let filter = "info,kube=warn,kube_client::client::builder=off";
+        Ok(telemetry::start(format, filter)?)
     }
 
     /// The name that was given, or one that no other process has: host, process, and when it
