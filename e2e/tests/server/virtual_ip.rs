@@ -89,6 +89,7 @@ async fn only_a_free_address_in_the_subnet_becomes_the_virtual_ip() -> Result<()
     );
 
     preflight_notices_who_has_the_address(&laptop, device)?;
+    preflight_notices_that_canal_would_use_another_interface(&laptop)?;
     a_script_gets_a_warning_and_can_add_the_endpoint_later(&laptop)?;
     the_api_rejects_a_virtual_ip_that_nodes_cannot_hold(&laptop)?;
     server.stop().await
@@ -126,6 +127,14 @@ fn preflight_notices_who_has_the_address(laptop: &Laptop, device: &Host) -> Resu
         "sed -i s/10.0.0.10/fd00::10/ clusters/manifests/cluster.yaml",
     )?;
     preflight(0, "ok       virtual IP fd00::10 is free")
+}
+
+fn preflight_notices_that_canal_would_use_another_interface(laptop: &Laptop) -> Result<()> {
+    let route =
+        "ip link add wan type bridge && ip link set wan up && ip route replace default dev wan";
+    run(&laptop.sandbox()?.hosts()[1], route)?;
+    let warning = "the Machine's address on cp-02 (wan, not eth0); set flannel.iface";
+    laptop.expect("preflight clusters", 0, warning)
 }
 
 fn a_script_gets_a_warning_and_can_add_the_endpoint_later(laptop: &Laptop) -> Result<()> {

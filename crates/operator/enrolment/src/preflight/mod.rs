@@ -3,6 +3,7 @@
 //!
 //! The checks run in a clone, with placeholders for the secrets. Nothing is built, and hosts are only read.
 
+mod canal;
 mod findings;
 mod names;
 mod remote;
@@ -113,6 +114,8 @@ pub async fn check(
             report(Finding::Warning(advice.to_owned()));
         }
     }
+    let canal = canal::check(fleet, &flake, &members).await;
+    canal.into_iter().for_each(&mut report);
     systems::check(fleet, &flake, mode, &members, &mut report).await
 }
 
