@@ -1,7 +1,7 @@
 //! The simulated RKE2 alone, without an operator: where it differs from k3s.
 
 use anyhow::{Result, ensure};
-use nico_e2e::skipped;
+use nico_e2e::{eventually, skipped};
 use nico_sandbox::distribution::Distribution;
 
 use crate::k3s::lab::Lab;
@@ -36,5 +36,52 @@ async fn a_node_joins_at_port_9345_and_not_at_the_api_server() -> Result<()> {
         "! /nix/store/*-rke2-*/bin/rke2 server --cluster-init 2>&1",
     )?;
     ensure!(refusal.contains("not defined: --cluster-init"), "{refusal}");
+    Ok(())
+}
+
+const CHECK: &str = include_str!("../../../examples/flake/modules/virtual-ip/check.sh");
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_api_server_outlives_the_service_but_cannot_hold_the_virtual_ip() -> Result<()> {
+    if skipped() {
+        return Ok(());
+    }
+    let lab = Lab::start_with(Distribution::Rke2, &["cp-01"])?;
+    std::fs::write(lab.host("cp-01")?.disk().join("root/check.sh"), CHECK)?;
+    let check = |supervisor_port: &str| {
+        let admin = "/var/lib/rancher/rke2/server/tls/client-admin";
+        let environment = format!(
+            "API_CERTIFICATE={admin}.crt API_KEY={admin}.key SUPERVISOR_PORT={supervisor_port}"
+        );
+        lab.on("cp-01", &format!("{environment} sh /root/check.sh"))
+    };
+    let could_hold_it =
+        async || eventually("the check passes", async || check("9345").map(Some)).await;
+    lab.run("cp-01", "cp-01", TOKEN)?;
+    could_hold_it().await?;
+    let etcd = lab.on("cp-01", "pidof etcd")?;
+
+    lab.on("cp-01", "systemctl stop rke2-server")?;
+    eventually("the check fails", async || Ok(check("9345").err())).await?;
+    check("")?;
+    lab.on("cp-01", "systemctl start rke2-server")?;
+    could_hold_it().await?;
+    ensure!(lab.on("cp-01", "pidof etcd")? == etcd);
+
+    // Only the Pod fails, so the service keeps starting.
+    let flag = "sed -i 's/flags = \\[/& \"--kube-apiserver-arg=mistyped=1\"/' /root/flake/rke2.nix";
+    lab.on("cp-01", flag)?;
+    lab.run("cp-01", "cp-01", TOKEN)?;
+    lab.says("cp-01", "apiserver exited").await?;
+    lab.on(
+        "cp-01",
+        "systemctl show rke2-server | grep -x ActiveState=activating",
+    )?;
+
+    lab.on("cp-01", "/nix/store/*-rke2-*/bin/rke2-killall.sh; true")?;
+    eventually("etcd has stopped", async || {
+        Ok(lab.on("cp-01", "pidof etcd").err())
+    })
+    .await?;
     Ok(())
 }

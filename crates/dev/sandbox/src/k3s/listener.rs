@@ -59,8 +59,12 @@ impl Listener {
         let address = socket.local_addr().map_err(failed)?;
         let (sender, accepted) = mpsc::channel(16);
         tokio::spawn(async move {
-            while !sender.is_closed() {
-                let Ok((stream, peer)) = socket.accept().await else {
+            loop {
+                let accepted = tokio::select! {
+                    accepted = socket.accept() => accepted,
+                    () = sender.closed() => return,
+                };
+                let Ok((stream, peer)) = accepted else {
                     continue;
                 };
                 let (acceptor, sender) = (acceptor.clone(), sender.clone());

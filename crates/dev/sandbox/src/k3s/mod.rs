@@ -4,8 +4,8 @@
 //! It refuses, forgets and leaves behind the same things as k3s: each module names the source that it
 //! follows. It runs no Pods.
 //!
-//! It also simulates RKE2, whose differences are in [`program`](mod@program) and [`options`]. The real RKE2 runs
-//! etcd and the API server as static Pods that outlive it; here they end with the process.
+//! It also simulates RKE2, whose differences are in [`program`](mod@program) and [`options`]. Its etcd and
+//! API server outlive its service: see [`static_pods`].
 //!
 //! - [`server`], [`agent`]: the course of the two commands
 //! - [`data`], [`etcd`], [`api_server`]: the parts of a server
@@ -35,6 +35,7 @@ pub(crate) mod proxy;
 pub(crate) mod remote;
 mod rotation;
 pub(crate) mod server;
+mod static_pods;
 mod supervisor;
 mod token;
 
@@ -143,6 +144,7 @@ impl K3sError {
 }
 
 /// Who this node is.
+#[derive(Clone)]
 struct Node {
     name: String,
     address: IpAddr,
@@ -199,6 +201,13 @@ async fn run(release: &str, arguments: &[String]) -> Result<(), K3sError> {
         version: format!("v{release}"),
     };
     match options.role {
+        Role::Server if program() == Program::Rke2 && !static_pods::is_detached() => {
+            let manifests = token::bootstrap_key(&format!("{release} {arguments:?} {token}"));
+            tokio::select! {
+                Err(error) = static_pods::serve(&manifests) => Err(error),
+                () = stop.cancelled() => Err(K3sError::Stopped),
+            }
+        }
         Role::Server => server::run(&options, node, &token, &stop).await,
         Role::Agent => tokio::select! {
             ended = agent::run(&options, node, &token) => ended,

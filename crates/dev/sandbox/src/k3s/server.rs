@@ -1,7 +1,6 @@
 //! `k3s server`: starts etcd, the API server and a kubelet, each of which can fail by itself.
 
 use std::net::{IpAddr, SocketAddr};
-use std::os::unix::net::UnixDatagram;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -17,9 +16,10 @@ use super::kubelet::Kubelet;
 use super::listener::{Listener, serve_component_health};
 use super::membership::Member;
 use super::options::Options;
-use super::program::{API_PORT, program};
+use super::program::{API_PORT, Program, program};
 use super::proxy::Api;
 use super::remote::ANSWER;
+use super::static_pods::Service;
 use super::supervisor::Supervisor;
 use super::token::{Token, bootstrap_key};
 use super::{
@@ -44,9 +44,9 @@ pub(super) async fn run(
     token: &str,
     stop: &CancellationToken,
 ) -> Result<(), K3sError> {
-    let mut parts = Parts::default();
+    let (mut parts, service) = (Parts::default(), Service::new(stop)?);
     let ended = tokio::select! {
-        ended = serve(options, node, token, &mut parts) => ended,
+        ended = serve(options, node, token, &service, &mut parts) => ended,
         () = stop.cancelled() => Err(K3sError::Stopped),
     };
     if let Some(mut api) = parts.api {
@@ -63,6 +63,7 @@ async fn serve(
     options: &Options,
     node: Node,
     token: &str,
+    service: &Service,
     parts: &mut Parts,
 ) -> Result<(), K3sError> {
     let (token, password) = Token::of_server(token)?;
@@ -75,14 +76,11 @@ async fn serve(
     // The real k3s exits on an unknown flag, which is easy to notice. This one fails as kubeadm does:
     // the port stays closed, while the unit, the etcd member and the Node all look healthy.
     let api_flags = flags::check_api_server(&options.kube_apiserver_arg);
-    let bind = async |port| Listener::bind(port, &serving, &clients.certificate).await;
-    let listeners = match (&api_flags, program().supervisor_port()) {
-        (Err(_), _) => None,
-        (Ok(()), API_PORT) => Some((bind(API_PORT).await.map_err(internal)?, None)),
-        (Ok(()), port) => {
-            let api = bind(API_PORT).await.map_err(internal)?;
-            Some((bind(port).await.map_err(internal)?, Some(api)))
-        }
+    let client_ca = clients.certificate.clone();
+    let bind = async |port| Listener::bind(port, &serving, &client_ca).await;
+    let api_listener = match &api_flags {
+        Ok(()) => Some(bind(API_PORT).await.map_err(internal)?),
+        Err(_) => None,
     };
     serve_component_health(&serving, &clients.certificate)
         .await
@@ -123,25 +121,43 @@ async fn serve(
             let controllers = controllers.map_err(internal)?;
             super::check_kubelet_flags(options)?;
             supervisor.write_tokens(&password)?;
-            log::info(format!("{} is up and running", program()));
-            notify_ready();
+            // RKE2 waits for its API server's Pod, for longer than any test runs.
+            if api_flags.is_ok() || program() == Program::K3s {
+                log::info(format!("{} is up and running", program()));
+                service.set_ready();
+            }
+            let kubelet =
+                async || run_kubelet(&supervisor, node.clone(), member.clone(), &others).await;
             tokio::select! {
                 ended = after_api(parts.api.as_mut()) => ended,
                 ended = rotation::follow(&supervisor.etcd, &data.key, &key) => ended,
-                ended = run_kubelet(&supervisor, node, member, &others) => ended,
+                ended = service.while_running(kubelet) => ended,
                 () = nodes::manage(controllers, &supervisor.etcd) => Ok(()),
             }
         };
         tokio::select! {
-            ended = after_etcd(etcd, &data) => ended,
+            ended = after_etcd(etcd, &data, service) => ended,
             ended = components => ended,
         }
     };
-    let Some((own, api)) = listeners else {
-        return work.await;
+    let api = async {
+        match api_listener {
+            Some(listener) => supervisor.clone().serve(listener, API_PORT).await,
+            None => std::future::pending().await,
+        }
+    };
+    let own = async || {
+        let port = program().supervisor_port();
+        let listener = bind(port).await.map_err(internal)?;
+        supervisor
+            .clone()
+            .serve(listener, port)
+            .await
+            .map_err(io("serve"))
     };
     tokio::select! {
-        ended = supervisor.clone().serve(own, api) => ended.map_err(io("serve")),
+        ended = api => ended.map_err(io("serve")),
+        ended = service.while_running(own), if program() == Program::Rke2 => ended,
         ended = work => ended,
     }
 }
@@ -163,14 +179,15 @@ fn write_kubeconfig(supervisor: &Supervisor) -> Result<String, K3sError> {
 
 /// Waits until etcd exits. If the other members have removed this one, k3s keeps running without a
 /// datastore, and leaves a tombstone for its next start.
-async fn after_etcd(etcd: &mut Etcd, data: &Data) -> Result<(), K3sError> {
+async fn after_etcd(etcd: &mut Etcd, data: &Data, service: &Service) -> Result<(), K3sError> {
     match etcd.ended().await.map_err(io("wait for etcd"))? {
         End::Removed => {
             data.write_tombstone()?;
             log::info(
                 "This node has been removed from the cluster - please restart k3s to rejoin the cluster",
             );
-            std::future::pending().await
+            service.stopped().await;
+            Err(K3sError::Stopped)
         }
         End::Other(status) => Err(K3sError::Ended {
             part: "etcd",
@@ -290,15 +307,4 @@ fn names(options: &Options, node: &Node) -> Vec<String> {
     names.sort_unstable();
     names.dedup();
     names
-}
-
-/// Tells systemd, for a unit of the type `notify`.
-fn notify_ready() {
-    let Some(socket) = std::env::var_os("NOTIFY_SOCKET") else {
-        return;
-    };
-    let sent = UnixDatagram::unbound().and_then(|it| it.send_to(b"READY=1\n", socket));
-    if let Err(error) = sent {
-        log::warn(format!("cannot notify systemd: {error}"));
-    }
 }

@@ -52,25 +52,22 @@ enum User {
 }
 
 impl Supervisor {
-    /// Serves until the process ends. `api` is the separate port of RKE2's API server.
+    /// Serves at one port, which for RKE2 is either its own or that of its API server.
     pub(super) async fn serve(
         self: Arc<Self>,
-        own: Listener,
-        api: Option<Listener>,
+        listener: Listener,
+        port: u16,
     ) -> std::io::Result<()> {
-        let serve = async |listener: Listener, router: Router<Arc<Self>>| {
-            let router: Router = router.with_state(self.clone());
-            let service = router.into_make_service_with_connect_info::<Caller>();
-            axum::serve(listener, service).await
+        let router = match port == program().supervisor_port() {
+            true => Router::new().fallback(answer),
+            false => Router::new().fallback(pass_on),
         };
-        let own = serve(own, Router::new().fallback(answer));
-        match api {
-            None => own.await,
-            Some(api) => tokio::select! {
-                ended = own => ended,
-                ended = serve(api, Router::new().fallback(pass_on)) => ended,
-            },
-        }
+        let router: Router = router.with_state(self);
+        axum::serve(
+            listener,
+            router.into_make_service_with_connect_info::<Caller>(),
+        )
+        .await
     }
 
     /// Writes the long forms of the token to their files.
