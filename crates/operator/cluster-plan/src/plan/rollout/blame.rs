@@ -90,7 +90,11 @@ pub(super) fn judge(planner: &mut Planner<'_>) {
     let limit = Duration::from(strategy.node_ready_timeout).min(strategy.drain.timeout.into());
     // The rollback would wait for a running update, and that update for the rollback.
     let is_busy = planner.cluster.nodes.iter().any(RolloutNode::is_changing);
-    if is_busy || !has_elapsed(pod.since, limit, input.now) || has_move(planner, machine) {
+    if is_busy
+        || input.paused
+        || !has_elapsed(pod.since, limit, input.now)
+        || has_move(planner, machine)
+    {
         return;
     }
     let failure = Failure {

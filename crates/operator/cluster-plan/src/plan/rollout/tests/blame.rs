@@ -64,6 +64,13 @@ fn a_workload_that_is_exempt_or_fails_on_an_old_system_too_blames_no_node() {
 }
 
 #[test]
+fn no_node_is_rolled_back_late_while_the_cluster_is_paused() {
+    let mut case = after_w01("w-02 staged ready", 300, NFS);
+    case.paused = true;
+    assert_eq!(case.moves(), NOTHING);
+}
+
+#[test]
 fn the_previous_spec_is_kept_until_the_rollout_ends() {
     assert_eq!(
         moves(&["w-01 updated ready", "w-02 changing ready"]),

@@ -152,3 +152,14 @@ fn a_worker_with_an_unfinished_update_gets_the_next_revision_first_without_a_dra
     case.members[1].annotations.changing_since = Some(at(NOW - 20));
     assert_eq!(case.moves(), ["record health of w-02", "activate w-02"]);
 }
+
+#[test]
+fn a_skipped_test_is_named_while_the_check_runs() {
+    let mut case = Case::of(&["w-01 activated ready"]);
+    let before = serde_json::from_str(r#"{"skipped": ["pod-start"]}"#).unwrap();
+    case.machine("w-01").annotations.health_check.before = before;
+    assert_eq!(
+        case.step().remarks,
+        ["the health check of w-01 skips pod-start, which failed before its update"]
+    );
+}
