@@ -22,7 +22,7 @@ use crate::observed::components::{Component, Examination, State};
 use crate::plan::queries::Subject;
 
 use tests_on_node::Tests;
-pub(crate) use tests_on_node::is_test_pod;
+pub(crate) use tests_on_node::{SANDBOX_FAILURES, is_test_pod};
 
 /// Time for which the units of a host are reused. Reading them costs an SSH session.
 const MAX_UNITS_AGE: Duration = Duration::from_secs(3);

@@ -6,7 +6,7 @@
 //! - [`contact`]: tracks how long a cluster has been reachable or unreachable
 
 mod etcd;
-pub(crate) mod evicted;
+mod evicted;
 pub(crate) mod k0s;
 mod view;
 

@@ -15,7 +15,6 @@ use serde_json::json;
 
 use crate::naming;
 use crate::observed::components::{Component, Kind, State};
-use crate::workload::evicted::SANDBOX_FAILURES;
 
 const NAMESPACE: &str = "kube-system";
 const PREFIX: &str = "nico-test-";
@@ -24,6 +23,13 @@ const PREFIX: &str = "nico-test-";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 const NOT_STARTED: &str = "it has not started a test Pod yet";
+
+/// The reasons of the Events by which a kubelet reports that it cannot create the sandbox of a Pod.
+pub(crate) const SANDBOX_FAILURES: [&str; 3] = [
+    "FailedCreatePodSandBox",
+    "NetworkNotReady",
+    "FailedCreatePodContainer",
+];
 
 type Outcome = Result<(), String>;
 

@@ -11,6 +11,7 @@ use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
 use nico_drain::pods::is_ready;
 
+use crate::examinations::SANDBOX_FAILURES;
 use crate::observed::{Node, StartingPod};
 
 /// The time that a controller has to replace a Pod that has left a Node.
@@ -25,13 +26,6 @@ const CONTAINER_FAILURES: [&str; 4] = [
     "ImagePullBackOff",
     "CreateContainerError",
     "RunContainerError",
-];
-
-/// The reasons of the Events by which a kubelet reports that it cannot create the sandbox of a Pod.
-pub(crate) const SANDBOX_FAILURES: [&str; 3] = [
-    "FailedCreatePodSandBox",
-    "NetworkNotReady",
-    "FailedCreatePodContainer",
 ];
 
 /// The Pods that one controller creates from one template.
