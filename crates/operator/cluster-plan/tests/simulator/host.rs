@@ -104,7 +104,7 @@ pub(crate) struct Host {
     /// Whether containers survive from before the last activation.
     has_containers: bool,
     /// The time at which the Kubernetes processes start.
-    up_at: i64,
+    pub(crate) up_at: i64,
 }
 
 impl Host {

@@ -89,7 +89,14 @@ impl World {
         if !host.can_be_reached(self.now) {
             return Err("connection timed out".to_owned());
         }
-        Ok(vec![components::Component {
+        // A broken kubelet keeps running, so only its Lease shows the fault.
+        let kubelet = components::Component {
+            kind: Kind::Unit,
+            name: "kubelet.service".to_owned(),
+            state: State::Up(host.up_at.to_string()),
+            restarted: None,
+        };
+        let daemon = components::Component {
             kind: Kind::DaemonSet,
             name: "kube-system/daemon".to_owned(),
             state: match host.is_broken(Component::Daemon, self.now) {
@@ -97,7 +104,8 @@ impl World {
                 false => State::Up(host.boots.to_string()),
             },
             restarted: None,
-        }])
+        };
+        Ok(vec![kubelet, daemon])
     }
 
     /// The replacement of an evicted Pod, if it is scheduled to a node that cannot mount its volume.

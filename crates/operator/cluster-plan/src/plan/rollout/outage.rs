@@ -65,7 +65,7 @@ fn has_enough_voters(
 
 /// Blocks the update of a member that only lacks a quorum, while the commit may have caused the outage: another
 /// control plane node runs it unverified. If that node and a majority of the voters still run etcd, the update goes
-/// ahead, because the commit may repair their connection.
+/// ahead, because the commit may repair their connection. If that node is out of reach, no commit can be verified.
 pub(super) fn unverified_commit(
     input: &RolloutInput<'_>,
     machine: &MachineState,
@@ -77,7 +77,9 @@ pub(super) fn unverified_commit(
     });
     let other = input.machines.iter().find(|it| {
         let may_recover = runs_etcd(it) && enough_run;
-        it.role == Role::ControlPlane && it.runs_commit && it.awaits_health_check() && !may_recover
+        let is_lost = it.facts.responds == No && !enough_run;
+        let is_suspect = it.runs_commit && !may_recover || is_lost;
+        it.role == Role::ControlPlane && it.awaits_health_check() && is_suspect
     });
     after(Change::Update, other).filter(|_| runs_etcd(machine) && !machine.runs_commit)
 }

@@ -215,3 +215,30 @@ fn a_recreated_machine_that_joined_etcd_in_a_failed_activation_counts_toward_the
     ];
     converges(&setup, &events);
 }
+
+#[test]
+fn a_member_that_only_lacks_a_quorum_is_not_updated_while_a_failed_one_is_switched_off() {
+    let mut setup = Setup::one_cluster(Kubeadm, 2, 0);
+    let shape = &mut setup.clusters[0];
+    (shape.drains, shape.rolls_back) = (false, false);
+    let events = [
+        push_that_breaks(Component::Kubelet, 0),
+        run(11, 12),
+        Event::ShutDownForMaintenance(1),
+        push_that_breaks(Component::Kubelet, 0),
+        run(5, 14),
+    ];
+    converges(&setup, &events);
+}
+
+#[test]
+fn a_kubelet_that_is_restarted_by_hand_does_not_pass_with_the_lease_of_that_start() {
+    let events = [
+        push_that_breaks(Component::Kubelet, 6),
+        run(4, 13),
+        Event::Drift(1),
+        Event::Pass(17),
+        Event::OperateAll,
+    ];
+    converges(&Setup::one_cluster(Kubeadm, 1, 2), &events);
+}

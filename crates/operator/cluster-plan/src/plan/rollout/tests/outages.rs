@@ -156,8 +156,12 @@ fn a_node_without_data_waits_for_a_cluster_to_join_unless_all_data_is_lost() {
 }
 
 #[test]
-fn an_unverified_commit_does_not_reach_the_last_member_but_a_new_one_does() {
-    for (is_same_commit, expected) in [(true, &[][..]), (false, &["activate cp-03"])] {
+fn the_last_member_gets_a_commit_only_if_no_lost_node_awaits_its_health_check() {
+    for (is_same_commit, is_unverified, expected) in [
+        (true, true, &[][..]),
+        (false, true, &[]),
+        (false, false, &["activate cp-03"]),
+    ] {
         let mut case = stopped_control_plane(Unhealthy, LocalEtcd::Unknown);
         case.etcd.as_mut().unwrap().is_leaderless = true;
         for lost in ["cp-01", "cp-02"] {
@@ -168,7 +172,7 @@ fn an_unverified_commit_does_not_reach_the_last_member_but_a_new_one_does() {
             };
         }
         case.members[0].runs_commit = is_same_commit;
-        case.members[0].annotations.changing_since = Some(at(NOW - 100));
+        case.members[0].annotations.changing_since = is_unverified.then(|| at(NOW - 100));
         case.host("cp-03").etcd = LocalEtcd::Running(nico_etcd::Report::default());
         assert_eq!(case.moves(), expected);
     }
