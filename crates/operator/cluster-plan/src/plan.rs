@@ -48,6 +48,7 @@ pub mod installation;
 pub mod inventory;
 pub mod join;
 mod leaving;
+mod listing;
 mod lost_kubeconfig;
 mod moves;
 mod node_state;

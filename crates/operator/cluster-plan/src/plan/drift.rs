@@ -5,9 +5,12 @@
 
 use kube::ResourceExt;
 use nico_api::labels::CHANGING_SINCE;
+use nico_api::names::MachineName;
 use nico_api::nixos_configuration::conditions::{ACTIVATED, READY};
 use nico_api::reason::ConfigurationReason::Drifted;
 use nico_api::{NixosConfiguration, condition};
+
+use super::listing::list;
 
 /// The description of the drift that was reported for the host, until the activation that repairs it
 /// begins.
@@ -19,6 +22,12 @@ pub fn of(configuration: &NixosConfiguration) -> Option<&str> {
 /// Whether drift was reported for the host.
 pub fn is_reported(configuration: &NixosConfiguration) -> bool {
     of(configuration).is_some()
+}
+
+/// A sentence about the machines that have drifted; `None` if there are none.
+pub fn describe(names: &[MachineName]) -> Option<String> {
+    let verb = if names.len() == 1 { "has" } else { "have" };
+    (!names.is_empty()).then(|| format!("{} {verb} drifted from the applied system", list(names)))
 }
 
 /// Whether the host has drifted, and the rollout has not staged or started its repair.

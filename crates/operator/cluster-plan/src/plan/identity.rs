@@ -12,8 +12,7 @@ use nico_api::names::MachineName;
 
 use crate::observed::{Claim, Node, Observed};
 
-/// The maximum number of Nodes that a message lists.
-const SHOWN_NODES: usize = 5;
+use super::listing::list;
 
 /// The evidence that a Node belongs to a machine. Earlier fields take precedence over later ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -198,15 +197,9 @@ impl<'a, 'n> Search<'a, 'n> {
         let names = self.nodes.iter().map(|node| node.name.as_str());
         let unmatched = names.filter(|name| !is_machine(self.observed, name));
         let unmatched: Vec<&str> = unmatched.collect();
-        let shown = unmatched.iter().take(SHOWN_NODES).copied();
-        let shown = shown.collect::<Vec<_>>().join(", ");
-        match unmatched.len() {
-            0 => "all Nodes are named after other Machines".to_owned(),
-            1..=SHOWN_NODES => format!("Nodes not named after a Machine: {shown}"),
-            count => format!(
-                "Nodes not named after a Machine: {shown} and {} more",
-                count - SHOWN_NODES
-            ),
+        match unmatched.is_empty() {
+            true => "all Nodes are named after other Machines".to_owned(),
+            false => format!("Nodes not named after a Machine: {}", list(&unmatched)),
         }
     }
 }

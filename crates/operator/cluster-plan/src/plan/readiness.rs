@@ -23,6 +23,7 @@ use super::inventory::Inventory;
 use super::join::JoinState;
 use super::node_state::node_state;
 use super::progress::state_of;
+use super::version::Version;
 
 pub use super::disk::EmptyDisk;
 pub use super::node_state::NodeState;
@@ -153,6 +154,15 @@ impl MachineState {
             true => self.host.version.as_deref(),
             false => self.observed_node.as_ref()?.kubelet_version.as_deref(),
         }
+    }
+
+    /// The running and the staged Kubernetes version; `None` if nothing is staged, or a version is unknown.
+    pub(super) fn version_change(&self) -> Option<(Version, Version)> {
+        let ConfigurationState::Staged(staged) = &self.configuration else {
+            return None;
+        };
+        let staged = Version::read(staged.kubernetes_version.as_deref()?)?;
+        Some((Version::read(self.kubernetes_version()?)?, staged))
     }
 
     /// Whether the machine is ready and runs the desired revision.

@@ -55,7 +55,7 @@ use super::disruptive_operation::Operation;
 use super::health_check::HealthCheck;
 use super::readiness::MachineState;
 
-pub use blocker::{Blocked, Blocker, describe_drift};
+pub use blocker::{Blocked, Blocker};
 pub use disruption::Permit;
 pub use input::{Leaving, RolloutInput};
 pub use order::Order;
@@ -187,8 +187,7 @@ impl Planner<'_> {
         blockers: impl IntoIterator<Item = Blocker>,
     ) {
         // A machine that stays is not removed itself: it runs a user's removal of an etcd member.
-        let is_subject =
-            change != Change::Remove || !self.cluster.nodes.iter().any(|it| it.is(machine));
+        let is_subject = change != Change::Remove || self.cluster.node(machine).is_none();
         let blocked = blockers.into_iter().map(|blocker| Blocked {
             machine: is_subject.then(|| machine.machine.clone()),
             change,

@@ -97,11 +97,7 @@ pub(super) fn judge(planner: &mut Planner<'_>) {
     {
         return;
     }
-    let failure = Failure {
-        attempt: input.attempt.to_owned(),
-        step: STEP.to_owned(),
-        message,
-    };
+    let failure = input.failure(STEP, message);
     let step = match strategy.on_failure {
         // The permit follows once a drained node has been returned to service.
         FailurePolicy::RollBackNode => Move::RollBack(failure, None),

@@ -9,10 +9,8 @@ use nico_api::reason::{BlockerClass, BlockerReason};
 use nico_drain::Remaining;
 use nico_etcd::Quorum;
 
+use crate::plan::listing::list;
 use crate::plan::readiness::MachineState;
-
-/// The maximum number of machines that a message lists.
-const SHOWN: usize = 5;
 
 /// One reason why a change is blocked.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -178,20 +176,6 @@ impl fmt::Display for Blocked {
             (Change::Join, ..) => write!(out, "{machine} cannot join yet"),
         }?;
         write!(out, ": {blocker}")
-    }
-}
-
-/// A sentence about the machines that have drifted; `None` if there are none.
-pub fn describe_drift(names: &[MachineName]) -> Option<String> {
-    let verb = if names.len() == 1 { "has" } else { "have" };
-    (!names.is_empty()).then(|| format!("{} {verb} drifted from the applied system", list(names)))
-}
-
-fn list(names: &[MachineName]) -> String {
-    let shown: Vec<&str> = names.iter().take(SHOWN).map(MachineName::as_str).collect();
-    match names.len().saturating_sub(SHOWN) {
-        0 => shown.join(", "),
-        more => format!("{} and {more} more", shown.join(", ")),
     }
 }
 

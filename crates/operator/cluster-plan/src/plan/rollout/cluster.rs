@@ -161,13 +161,18 @@ impl<'a> ClusterState<'a> {
         self.nodes.iter().filter(move |it| it.machine.role == role)
     }
 
-    /// The machines of a role that stay, except `machine`.
-    pub(super) fn others<'s>(
-        &'s self,
-        role: Role,
-        machine: &'s MachineState,
-    ) -> impl Iterator<Item = &'s RolloutNode<'a>> {
-        self.of_role(role).filter(move |node| !node.is(machine))
+    /// The control plane nodes that stay, except `machine`.
+    pub(super) fn other_control_planes(
+        &self,
+        machine: &MachineState,
+    ) -> impl Iterator<Item = &RolloutNode<'a>> {
+        self.of_role(Role::ControlPlane)
+            .filter(|it| !it.is(machine))
+    }
+
+    /// The node of a machine that stays.
+    pub(super) fn node(&self, machine: &MachineState) -> Option<&RolloutNode<'a>> {
+        self.nodes.iter().find(|it| it.is(machine))
     }
 
     /// The machines of a role that are down and only appear to be new: they have a Node, but their

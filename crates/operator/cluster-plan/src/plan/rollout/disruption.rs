@@ -62,11 +62,9 @@ pub(super) fn check(
 ) -> Result<Permit, Vec<Blocker>> {
     let input = cluster.input;
     let restart = |machine, change| restart_rules::blockers(cluster, machine, change);
-    let own = |machine| cluster.nodes.iter().find(|node| node.is(machine));
     let operation_on = |machine| {
-        own(machine)
-            .filter(|it| it.active != Some(Change::Update))?
-            .busy()
+        let own = cluster.node(machine);
+        own.filter(|it| it.active != Some(Change::Update))?.busy()
     };
     let mut blockers = vec![];
     match disruption {

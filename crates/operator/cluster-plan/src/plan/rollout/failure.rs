@@ -70,11 +70,8 @@ fn of_change(
     let phase = health::progress(input, machine, stored).map_or(stored.phase, |it| it.phase);
     let is_on_track = blocker.reason() == BlockerReason::HealthCheck
         && !phase.is_lease_overdue(input.strategy.min_healthy_time.into(), input.now);
-    (!is_on_track).then(|| Failure {
-        attempt: input.attempt.to_owned(),
-        step: "NodeReady".to_owned(),
-        message: format!("not ready after {} s: {blocker}", limit.as_secs()),
-    })
+    let message = format!("not ready after {} s: {blocker}", limit.as_secs());
+    (!is_on_track).then(|| input.failure("NodeReady", message))
 }
 
 /// The failure of a drain that has exceeded its timeout.
@@ -85,19 +82,12 @@ pub(super) fn of_drain(
 ) -> Option<Failure> {
     let drain = machine.drain()?;
     let limit = Duration::from(input.strategy.drain.timeout);
-    has_elapsed(drain.since, limit, input.now).then(|| Failure {
-        attempt: input.attempt.to_owned(),
-        step: "Drain".to_owned(),
-        message: format!("not drained after {} s: {pods}", limit.as_secs()),
-    })
+    let message = format!("not drained after {} s: {pods}", limit.as_secs());
+    has_elapsed(drain.since, limit, input.now).then(|| input.failure("Drain", message))
 }
 
 fn of_apply(input: &RolloutInput<'_>, machine: &MachineState) -> Failure {
     let progress = machine.progress().cloned().unwrap_or_default();
     let step = progress.step.map(|step| format!("{step:?}"));
-    Failure {
-        attempt: input.attempt.to_owned(),
-        step: step.unwrap_or_else(|| "Apply".to_owned()),
-        message: progress.message,
-    }
+    input.failure(step.as_deref().unwrap_or("Apply"), progress.message)
 }

@@ -44,13 +44,8 @@ pub(super) fn check_for(input: &RolloutInput<'_>, machine: &MachineState) -> Hea
 /// A warning for each running health check that skips a test.
 pub(super) fn remarks(cluster: &ClusterState<'_>) -> Vec<String> {
     let remark = |machine: &MachineState| {
-        let skipped = machine
-            .annotations
-            .health_check
-            .before
-            .as_ref()?
-            .skipped_tests()?;
-        let name = &machine.machine;
+        let before = machine.annotations.health_check.before.as_ref()?;
+        let (name, skipped) = (&machine.machine, before.skipped_tests()?);
         Some(format!(
             "the health check of {name} skips {skipped}, which failed before its update"
         ))

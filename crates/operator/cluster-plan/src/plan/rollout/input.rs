@@ -9,6 +9,7 @@ use nico_api::machine_operation::OperationType;
 use nico_distribution::Distribution;
 
 use crate::observed::Workload;
+use crate::plan::annotations::Failure;
 use crate::plan::disruptive_operation::Operation;
 use crate::plan::etcd::{Membership, Peer};
 use crate::plan::health_check::has_elapsed;
@@ -101,6 +102,15 @@ impl<'a> RolloutInput<'a> {
             operation.spec.type_ == OperationType::RemoveEtcdMember
                 && operation.spec.etcd_member.as_ref() == Some(&id)
         })
+    }
+
+    /// A failure of this rollout.
+    pub(super) fn failure(&self, step: &str, message: String) -> Failure {
+        Failure {
+            attempt: self.attempt.to_owned(),
+            step: step.to_owned(),
+            message,
+        }
     }
 
     /// Whether an approved reboot, or the health check after it, is still running.

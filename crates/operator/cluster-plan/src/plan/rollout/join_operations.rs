@@ -53,7 +53,7 @@ fn next(cluster: &ClusterState<'_>, machine: &MachineState) -> Result<MachineNam
         return Err(blocker);
     }
     through(cluster, machine).ok_or_else(|| {
-        let others = cluster.others(Role::ControlPlane, machine);
+        let others = cluster.other_control_planes(machine);
         let busy = others
             .filter(|it| it.active != Some(Change::Join))
             .find_map(RolloutNode::busy);
@@ -71,7 +71,7 @@ fn own_blocker(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blo
         let cause = "the machine is in maintenance or unreachable over SSH";
         return Some(Blocker::StateUnknown(cause.to_owned()));
     }
-    let own = cluster.nodes.iter().find(|node| node.is(machine))?;
+    let own = cluster.node(machine)?;
     // The health check of an update waits for the join, so that update must not block it.
     let is_checked =
         |change: &Change| *change == Change::Update && matches!(own.stage, Stage::Changing { .. });
@@ -102,7 +102,7 @@ fn through(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Machine
             && other.host.is_available
             && !other.join.is_needed
     };
-    let staying = cluster.others(Role::ControlPlane, machine);
+    let staying = cluster.other_control_planes(machine);
     let staying = staying.filter(|node| node.active.is_none() && node.stage != Stage::Joining);
     let mut candidates = Vec::from_iter(staying.map(|node| node.machine).filter(serves));
     if candidates.is_empty() {

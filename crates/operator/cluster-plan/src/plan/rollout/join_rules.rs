@@ -54,7 +54,7 @@ pub(super) fn turn(cluster: &ClusterState<'_>, machine: &MachineState) -> Option
             return Some(Blocker::ApiNotStarted(init.map(|it| it.machine.clone())));
         }
     };
-    let mut others = cluster.others(Role::ControlPlane, machine);
+    let mut others = cluster.other_control_planes(machine);
     let staying = others.find_map(|node| {
         let is_activating = node.is_changing() && !node.machine.awaits_join();
         match node.active {
@@ -130,7 +130,7 @@ fn admission(cluster: &ClusterState<'_>, view: &View, machine: &MachineState) ->
     let input = cluster.input;
     let Some(etcd) = input.etcd else {
         return cluster
-            .others(Role::ControlPlane, machine)
+            .other_control_planes(machine)
             .filter(|node| node.stage != Stage::Joining)
             .find(|node| {
                 node.machine.is_registered()
@@ -152,7 +152,7 @@ fn admission(cluster: &ClusterState<'_>, view: &View, machine: &MachineState) ->
         }
         (Etcd::Members(_) | Etcd::NotVisible, _) => false,
     };
-    let mut others = cluster.others(Role::ControlPlane, machine);
+    let mut others = cluster.other_control_planes(machine);
     let is_settling = etcd.quorum().voters > 1
         && view
             .promoted_at

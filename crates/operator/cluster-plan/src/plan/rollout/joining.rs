@@ -21,14 +21,11 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
         node.machine.awaits_join() && matches!(node.stage, Stage::Joining | Stage::Changing { .. })
     };
     let paused = planner.cluster.input.paused;
-
     for node in &nodes {
-        let machine = node.machine;
-
         if needs_credentials(node) {
-            join_operations::advance(planner, machine);
+            join_operations::advance(planner, node.machine);
         } else if node.stage == Stage::Joining && !paused {
-            advance(planner, machine);
+            advance(planner, node.machine);
         }
     }
     for node in nodes.iter().filter(|_| !paused) {

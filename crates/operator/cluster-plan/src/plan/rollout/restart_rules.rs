@@ -39,17 +39,14 @@ pub(super) fn blockers(
         blockers.extend(quorum_at_risk(cluster, machine));
         return blockers;
     }
-    let is_draining = cluster
-        .nodes
-        .iter()
-        .any(|it| it.is(machine) && it.is_draining());
+    let is_draining = cluster.node(machine).is_some_and(RolloutNode::is_draining);
     // Another node that is being drained has not restarted yet. It does not block `machine` in two cases:
     // - `machine` is unhealthy. The other node's update waits for its repair, so blocking would deadlock.
     // - Both nodes are healthy and being drained. The one whose drain completes first is updated.
     let yields = |node: &RolloutNode<'_>| {
         node.is_draining() && (!is_serving || is_draining && node.machine.facts.is_serving())
     };
-    let others = cluster.others(Role::ControlPlane, machine);
+    let others = cluster.other_control_planes(machine);
     let mut others =
         others.filter(|it| !yields(it) && !outage::needs_other_control_planes(cluster, it));
     blockers.extend(others.find_map(RolloutNode::busy));
@@ -123,8 +120,8 @@ fn serving_control_plane(
         is_new && it.facts.is_member != Yes && (it.is_on_hold || !it.is_registered())
     };
     // Machines outside etcd wait for this join or running update, so counting them would deadlock.
-    let has_begun = |it: &RolloutNode<'_>| it.is(machine) && it.is_changing();
-    let is_awaited = change == Change::Join || cluster.nodes.iter().any(has_begun);
+    let is_awaited =
+        change == Change::Join || cluster.node(machine).is_some_and(RolloutNode::is_changing);
     let counted = unhealthy.iter().filter(|it| !is_awaited || !is_outside(it));
     let mut blockers = Vec::from_iter(names(counted.copied()).map(Blocker::ControlPlaneUnhealthy));
     // A Node can be Ready before the first activation has restarted it, or has been rolled back.

@@ -1,7 +1,6 @@
 //! Keeps a machine from joining with a newer minor version of Kubernetes than the control plane runs.
 
-use crate::plan::readiness::{ConfigurationState, MachineState};
-use crate::plan::version::Version;
+use crate::plan::readiness::MachineState;
 use crate::role::Role;
 
 use super::blocker::Blocker;
@@ -26,18 +25,6 @@ pub(super) fn blocker(cluster: &ClusterState<'_>) -> Option<Blocker> {
 
 /// Whether the machine may run an older minor version than the desired one.
 fn may_be_older(machine: &MachineState) -> bool {
-    if machine.runs_commit {
-        return false;
-    }
-    let runs = machine.kubernetes_version().and_then(Version::read);
-    let desired = match &machine.configuration {
-        ConfigurationState::Staged(staged) if machine.updated => {
-            staged.kubernetes_version.as_deref().and_then(Version::read)
-        }
-        _ => None,
-    };
-    match (runs, desired) {
-        (Some(runs), Some(desired)) => runs.minor() < desired.minor(),
-        _ => true,
-    }
+    let change = machine.version_change().filter(|_| machine.updated);
+    !machine.runs_commit && change.is_none_or(|(from, to)| from.minor() < to.minor())
 }

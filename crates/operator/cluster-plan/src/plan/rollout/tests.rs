@@ -14,6 +14,7 @@ mod outages;
 mod permits;
 mod removal;
 mod staging;
+mod versions;
 
 use std::collections::BTreeMap;
 

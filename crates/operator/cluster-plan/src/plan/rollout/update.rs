@@ -34,10 +34,8 @@ fn advance_drain(planner: &mut Planner<'_>, machine: &MachineState) {
         // Another node may have gone down during the drain.
         if let Some(permit) = planner.permit(machine, Change::Update, Disruption::Update(machine)) {
             planner.cluster.activate(machine);
-            planner.push(
-                machine,
-                Move::Activate(health::check_for(input, machine), permit),
-            );
+            let check = health::check_for(input, machine);
+            planner.push(machine, Move::Activate(check, permit));
         }
     } else if let Some(failure) = failure::of_drain(input, machine, &pods) {
         planner.push(machine, Move::RecordFailure(failure));

@@ -10,6 +10,7 @@
 use nico_api::names::MachineName;
 
 use crate::plan::inventory::Inventory;
+use crate::plan::listing::list;
 use crate::role::Role;
 
 use super::PlaneCandidates;
@@ -28,20 +29,14 @@ pub struct Kept {
 impl Kept {
     /// Describes the machines and the reason for a status message.
     pub fn describe(&self) -> String {
-        const SHOWN: usize = 5;
-        let names: Vec<&str> = self.machines.iter().map(MachineName::as_str).collect();
-        let more = match names.len().saturating_sub(SHOWN) {
-            0 => String::new(),
-            more => format!(" and {more} more"),
-        };
-        let (differ, stay) = match names.len() {
+        let (differ, stay) = match self.machines.len() {
             1 => ("does not match", "is kept"),
             _ => ("do not match", "are kept"),
         };
         format!(
-            "{}: {}{more} {differ} machineSelector anymore but {stay}: {}",
+            "{}: {} {differ} machineSelector anymore but {stay}: {}",
             self.role.plane(),
-            names[..names.len().min(SHOWN)].join(", "),
+            list(&self.machines),
             self.why
         )
     }

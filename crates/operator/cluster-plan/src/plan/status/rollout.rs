@@ -8,8 +8,9 @@ use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason as Reason;
 
 use super::{ConditionState, Report, count};
+use crate::plan::drift;
 use crate::plan::history::{last_status, rollout_so_far};
-use crate::plan::rollout::{Order, RETRY_HINT, RolloutPlan, State, describe_drift};
+use crate::plan::rollout::{Order, RETRY_HINT, RolloutPlan, State};
 
 impl Report<'_> {
     pub(super) fn rolling_out(&self) -> ConditionState {
@@ -107,7 +108,7 @@ impl Report<'_> {
 
     fn message(&self) -> String {
         let message = rollout_message(&self.assessment.rollout);
-        match describe_drift(&Vec::from_iter(self.drifted().cloned())) {
+        match drift::describe(&Vec::from_iter(self.drifted().cloned())) {
             Some(drift) => format!("{drift}; {message}"),
             None => message,
         }

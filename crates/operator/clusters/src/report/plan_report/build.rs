@@ -80,9 +80,7 @@ pub fn of(observed: &Observed, intervals: &Intervals, now: Timestamp) -> PlanRep
         .extend(assessment.rollout.remarks.iter().cloned());
     let drifted = assessment.members.iter().filter(|it| it.has_drifted);
     let drifted: Vec<_> = drifted.map(|it| it.machine.clone()).collect();
-    report
-        .remarks
-        .extend(plan::rollout::describe_drift(&drifted));
+    report.remarks.extend(plan::drift::describe(&drifted));
     let kept = assessment.selection.kept();
     report.remarks.extend(kept.map(Kept::describe));
     if observed.cluster.is_paused() && report.state != PlanState::Paused {
