@@ -189,6 +189,10 @@ impl World {
             for machine in forgotten {
                 cluster.etcd.members.remove(&machine);
                 cluster.nodes.remove(&machine);
+                if cluster.configuration_of(&machine).is_none() {
+                    // Nothing ties the host to the cluster anymore, so it returns as a new machine.
+                    cluster.worked.retain(|_, (it, _)| *it != machine);
+                }
                 if !is_visible && cluster.selects(&machine) {
                     // A join may have failed because of that member, so the user starts another rollout.
                     self.commits.push(self.commits[cluster.head]);

@@ -68,6 +68,8 @@ impl World {
                 host.cause = Cause::Nico { was_serving: false };
             })?;
         }
+        // A host that could not be reset keeps its system, but its next activation is a join.
+        self.hosts.get_mut(&machine).unwrap().was_broken_by_update = false;
         let (cluster, name) = (&mut self.clusters[number], configuration.name_any());
         cluster.configurations.remove(&name);
         cluster.worked.remove(&name);
