@@ -238,6 +238,11 @@ impl Run<'_> {
             self.enter(Step::Install).await?;
             self.install(&installation, &built, &workspace).await?;
         }
+        // An earlier attempt may have installed an older system.
+        if let (Installation::Verify { .. }, Some(derivation)) = (&installation, &built.deferred) {
+            self.cancellable(self.build_on_host(derivation, &workspace))
+                .await?;
+        }
         // The installer does not deliver host files, so they need a separate activation.
         let has_files = !self.attempt.desired.files.host.is_empty();
         if installation != Installation::Start || has_files {

@@ -31,13 +31,6 @@ pub(super) enum StepError {
     #[error(transparent)]
     Nix(#[from] NixError),
     #[error(
-        "a full installation needs a system that the operator has built, because the machine has \
-         no Nix store yet; give the operator a builder for the machine's platform, or install \
-         NixOS on the machine manually, so that it can build its own systems; no disk was \
-         touched: {0}"
-    )]
-    NoBuilder(NixError),
-    #[error(
         "the new system could not boot on this host, so it was not activated. Fix the flake and \
          push. If the check is wrong, annotate Machine {machine} with {SKIP_BOOT_CHECK}=true, then \
          run `nico reconcile` for this object or its cluster.\n{problems}"
@@ -114,7 +107,7 @@ impl StepError {
             Self::Nix(NixError::RemoteBuild { tail, .. }) if host_errors::is_disk_full(tail) => {
                 ConfigurationReason::HostDiskFull
             }
-            Self::Nix(error) | Self::NoBuilder(error) => error.reason(),
+            Self::Nix(error) => error.reason(),
             Self::Unbootable { .. } => ConfigurationReason::Unbootable,
             Self::WrongRole { .. } => ConfigurationReason::WrongRole,
             Self::NoSpace(shortage) => shortage.reason,
@@ -172,7 +165,7 @@ impl Categorized for StepError {
             Self::Nix(NixError::RemoteBuild { tail, .. }) if host_errors::is_disk_full(tail) => {
                 Category::Waiting
             }
-            Self::Nix(error) | Self::NoBuilder(error) => error.category(),
+            Self::Nix(error) => error.category(),
             Self::Host(error) => error.category(),
             Self::Delivery(error) => error.category(),
             Self::Workspace(_)

@@ -1,6 +1,7 @@
 //! Performs a full installation with `nixos-anywhere`.
 //!
-//! `nixos-anywhere` is given store paths, so it neither evaluates nor builds anything.
+//! `nixos-anywhere` is given store paths, so it neither evaluates nor builds anything. If only the host can build the
+//! system, it is given a flake that names the evaluated derivations, and builds them on the host's new disk.
 //!
 //! `nixos-anywhere` disables host key checking with options that cannot be overridden. NICO
 //! therefore puts a wrapper script named `ssh` first in the `PATH` of `nixos-anywhere`. The wrapper
@@ -30,6 +31,7 @@ use self::layout::Layout;
 use super::destination::{ALIAS, Authentication, JUMP_ALIAS, SshConfig, known_hosts_line, write};
 use super::error::NixError;
 use super::local::{Nix, pass_environment};
+use super::sources::percent_encode;
 use crate::metrics::configurations::BuildType;
 
 /// The default SSH port, which the installer image always uses.
@@ -50,12 +52,14 @@ const MAX_LOGIN_FAILURES: usize = 5;
 /// Path of the marker file that identifies an installation, relative to the root of the new disk.
 pub const MARKER_PATH: &str = "var/lib/nio/installation";
 
-/// The built system that is installed.
+/// The system that is installed.
 pub struct Payload<'a> {
     /// The script that erases, partitions and mounts the disks.
     pub disko_script: &'a StorePath,
     /// The system.
     pub system: &'a StorePath,
+    /// Whether the two paths are built. Otherwise they are derivations, which the host builds.
+    pub is_built: bool,
     /// The system's settings for the installation.
     pub layout: &'a Layout,
 }
@@ -94,9 +98,9 @@ impl Nix {
     /// Returns a command that runs `nixos-anywhere`, which requires its store paths to exist in the
     /// file system. If the operator's store has another root directory, `nix shell` mounts the store
     /// at `/nix/store` for this command.
-    fn installer_command(&self, system: &StorePath, home: &Path) -> Result<Command, NixError> {
-        let installer = self.installer()?;
-        if Path::new(system.as_str()).exists() {
+    fn installer_command(&self, payload: &Payload<'_>, home: &Path) -> Result<Command, NixError> {
+        let (installer, system) = (self.installer()?, payload.system);
+        if !payload.is_built || Path::new(system.as_str()).exists() {
             return Ok(nico_process::command(installer, home));
         }
         let mut command = nico_process::command("nix", home);
@@ -125,7 +129,7 @@ impl Nix {
         // Keep temporary files in the workspace, so that they are removed even if the installer is
         // killed. Nix still uses the operator's configuration and caches.
         let (home, temporary) = private_directories(host).await?;
-        let mut command = self.installer_command(payload.system, &home)?;
+        let mut command = self.installer_command(payload, &home)?;
         command.env("TMPDIR", temporary);
         command.env("XDG_CONFIG_HOME", self.settings.home.join(".config"));
         command.env("XDG_CACHE_HOME", self.settings.home.join(".cache"));
@@ -160,13 +164,22 @@ impl Nix {
         };
         let path = checking_path(host, authentication, jump.as_ref()).await?;
         command.env("PATH", path);
-        command.args([
-            "--store-paths",
-            payload.disko_script.as_str(),
-            payload.system.as_str(),
-        ]);
-        // Otherwise the installer starts a test build to find out whether it could build the system.
-        command.args(["--build-on", "local"]);
+        if payload.is_built {
+            command.args([
+                "--store-paths",
+                payload.disko_script.as_str(),
+                payload.system.as_str(),
+            ]);
+            // Otherwise the installer starts a test build to find out whether it could build the system.
+            command.args(["--build-on", "local"]);
+        } else {
+            command.args([
+                "--flake",
+                &flake_of_derivations(payload, host).await?,
+                "--build-on",
+                "remote",
+            ]);
+        }
         command.args(["--target-host", &format!("{}@{ALIAS}", target.user)]);
         if target.port != DEFAULT_PORT {
             command.args(["--ssh-port", &target.port.to_string()]);
@@ -175,7 +188,7 @@ impl Nix {
         command.arg("--extra-files").arg(extra_files(host).await?);
         if !self.settings.substitute_on_destination {
             command.arg("--no-substitute-on-destination");
-        } else if let Some(program) = payload.layout.remote_program() {
+        } else if let Some(program) = payload.layout.remote_program().filter(|_| payload.is_built) {
             command.args(["--ssh-store-setting", "remote-program", &program]);
         }
         let started = Instant::now();
@@ -213,6 +226,33 @@ fn login_failures_after(line: &str, before: usize) -> usize {
     } else {
         before + usize::from(LOGIN_FAILURES.iter().any(|refusal| line.contains(refusal)))
     }
+}
+
+/// Writes a flake whose only system consists of the derivations, and returns its reference. The user's flake would be
+/// evaluated again, without the memory limit and the credentials for its inputs.
+async fn flake_of_derivations(payload: &Payload<'_>, host: &Host<'_>) -> Result<String, NixError> {
+    let directory = host.directory.join("installer_flake");
+    let created = tokio::fs::create_dir_all(&directory).await;
+    created.map_err(|source| NixError::Storage {
+        path: directory.display().to_string(),
+        source,
+    })?;
+    let flake = format!(
+        "{{\n  outputs = _: {{\n    nixosConfigurations.target.config = {{\n      \
+         system.build.toplevel = {};\n      system.build.diskoScript = {};\n      nix.settings = {};\n    }};\n  }};\n}}\n",
+        nix_derivation(payload.system),
+        nix_derivation(payload.disko_script),
+        payload.layout.nix_settings(),
+    );
+    write(&directory.join("flake.nix"), &flake).await?;
+    Ok(format!("path:{}#target", percent_encode(&directory)))
+}
+
+/// A Nix value that `nix build` takes for a derivation that is in the store already.
+fn nix_derivation(path: &StorePath) -> String {
+    format!(
+        r#"{{ type = "derivation"; name = "evaluated"; outputName = "out"; drvPath = "{path}"; }}"#
+    )
 }
 
 /// Creates a home directory and a directory for temporary files.

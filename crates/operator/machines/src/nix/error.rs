@@ -184,7 +184,11 @@ impl NixError {
 
     /// Returns whether a build failed because the operator has no builder for its platform.
     pub fn needs_other_platform(&self) -> bool {
-        matches!(self, Self::Build { source, .. } if setup::needs_other_platform(source.tail()))
+        match self {
+            Self::Build { source, .. } => setup::needs_other_platform(source.tail()),
+            Self::DiskLayout(error) => error.needs_other_platform(),
+            _ => false,
+        }
     }
 
     /// Returns whether the failed step ran only on the operator's machine.

@@ -161,6 +161,25 @@ impl Nix {
         (built.await).map_err(|error| NixError::DiskLayout(Box::new(error)))
     }
 
+    /// Returns the path that a derivation will produce, without building it.
+    ///
+    /// # Errors
+    /// [`NixError::Build`] if the derivation cannot be read.
+    pub async fn output_of(
+        &self,
+        derivation: &StorePath,
+        redactor: &Redactor,
+    ) -> Result<StorePath, NixError> {
+        let mut command = self.command("nix-store");
+        command.args(["--query", "--binding", "out", derivation.as_str()]);
+        let stdout = nico_process::run(command, self.settings.evaluate_timeout, redactor).await;
+        let derivation = derivation.to_string();
+        store_path(
+            "query",
+            &stdout.map_err(|source| NixError::Build { derivation, source })?,
+        )
+    }
+
     /// Returns the Kubernetes version in a system's closure. Returns `None` if the system has no
     /// Kubernetes, or is not in the local store because it was built on its host.
     pub async fn kubernetes_version(

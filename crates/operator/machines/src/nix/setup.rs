@@ -128,8 +128,7 @@ impl Tools {
             {
                 findings.push(format!(
                     "Nix on this machine builds for {own}, but some machines are {platform}: \
-                     without a remote builder, those machines build their own systems and \
-                     cannot use a full installation"
+                     without a remote builder, those machines build their own systems"
                 ));
             }
         }

@@ -129,7 +129,7 @@ fn storage(path: &Path) -> impl FnOnce(io::Error) -> NixError + '_ {
     }
 }
 
-fn percent_encode(path: &Path) -> String {
+pub(super) fn percent_encode(path: &Path) -> String {
     let bytes = AsRef::<OsStr>::as_ref(path).as_bytes();
     bytes
         .iter()

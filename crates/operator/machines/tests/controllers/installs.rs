@@ -192,6 +192,58 @@ async fn a_machine_is_installed_once_and_its_new_host_key_is_pinned() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_machine_of_another_architecture_builds_the_system_that_it_installs() {
+    let Some(mut lab) = Lab::start().await else {
+        return;
+    };
+    lab.on_host("echo 'extra-platforms = riscv64-linux' >>/etc/nix/nix.conf");
+    let repository = &lab.cluster.repository;
+    let flake = std::fs::read_to_string(repository.path().join("hosts/flake.nix")).unwrap();
+    repository.write(
+        "hosts/flake.nix",
+        &flake.replace("x86_64-linux", "riscv64-linux"),
+    );
+    repository.commit();
+    let installer = lab.cluster.with_store_at_nix(&lab.file("nixos-anywhere"));
+    let operator = lab
+        .cluster
+        .operator_with(|settings| settings.configurations.installer = installer);
+    lab.pause_at("after-reboot");
+    lab.request_installation().await;
+    lab.reboot_when_asked().await;
+    lab.reached("after-reboot").await;
+    let installed = lab.on_host("readlink -f /run/current-system");
+    assert!(installed.ends_with("-nixos-system-web"), "{installed}");
+    assert!(
+        !lab.cluster
+            .base_path()
+            .join("store")
+            .join(&installed[1..])
+            .exists()
+    );
+
+    // The next operator finds the installation unconfirmed, and a newer commit.
+    operator.kill().await;
+    lab.cluster.repository.write("hosts/content", "two ");
+    let second = lab.cluster.repository.commit();
+    let _operator = lab.operator();
+    let status = lab
+        .cluster
+        .wait_for_commit("web", &second)
+        .await
+        .status
+        .unwrap();
+    assert_eq!(
+        lab.on_host("readlink -f /run/current-system"),
+        status.system_path.unwrap()
+    );
+    assert_eq!(
+        (lab.runs(), status.full_disk_install_completed),
+        (1, Some(true))
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_configuration_that_lost_its_status_reinstalls_the_machine_only_on_request() {
     let Some(mut lab) = Lab::start().await else {
         return;

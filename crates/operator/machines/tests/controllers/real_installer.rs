@@ -138,7 +138,13 @@ fn operator(lab: &Lab, installer: &Path) -> Operator {
 /// installation, and the commit to install.
 async fn request_installation(lab: &Lab) -> (Machine, String) {
     let cluster = &lab.cluster;
-    cluster.repository.write("hosts/flake.nix", FLAKE);
+    // A host with an extra platform gets a system that only it can build.
+    let platform = lab.on_host(
+        "sed -n 's/^extra-platforms = //p' /etc/nix/nix.conf | grep . || echo x86_64-linux",
+    );
+    cluster
+        .repository
+        .write("hosts/flake.nix", &FLAKE.replace("x86_64-linux", &platform));
     cluster.repository.write("hosts/disko", DISKO);
     let commit = cluster.repository.commit();
     let machine = eventually(&cluster.machines(), "m", Machine::is_discoverable).await;
@@ -214,6 +220,28 @@ async fn the_real_nixos_anywhere_installs_a_machine_once() {
     lab.cluster.wait_for_commit("web", &second).await;
     let installations = lab.on_host("cat /var/log/installations");
     assert_eq!(installations.lines().count(), 1, "{installations}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_real_nixos_anywhere_builds_on_a_machine_of_another_architecture() {
+    if is_skipped() {
+        return;
+    }
+    let Some(mut lab) = Lab::start_with(become_installer).await else {
+        return;
+    };
+    // Nix builds in the store on the new disk only with its sandbox.
+    lab.on_host("printf 'extra-platforms = riscv64-linux\\nsandbox-paths = /bin /usr /lib /lib64\\n' >>/etc/nix/nix.conf");
+    let _operator = operator(
+        &lab,
+        &lab.cluster.with_store_at_nix(Path::new("nixos-anywhere")),
+    );
+    install(&mut lab, |_| {}).await;
+    let settings = lab.on_host("cat /root/.config/nix/nix.conf");
+    assert!(
+        settings.contains("extra-substituters = file:///var/cache/binaries"),
+        "{settings}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

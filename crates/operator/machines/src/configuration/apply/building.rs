@@ -8,82 +8,100 @@ use super::super::install::Installation;
 use super::super::settings::BuildOn;
 use super::super::workspace::Workspace;
 use super::{Run, StepError};
-use crate::nix::Evaluated;
 use crate::nix::anywhere::layout::Layout;
+use crate::nix::{Evaluated, NixError};
 
 /// A built system, with the settings that are checked against its host.
 pub(super) struct Built {
     pub(super) system: StorePath,
     /// Whether the system was built on the host, so that it needs no copy.
     pub(super) is_on_host: bool,
-    /// The script that partitions the disks. Present only before a full installation.
+    /// The derivation of a system that only its host can build, once that has a Nix store on its disk.
+    pub(super) deferred: Option<StorePath>,
+    /// The script that partitions the disks, or its derivation if the build is deferred. Present only before a full
+    /// installation.
     pub(super) disko_script: Option<StorePath>,
     pub(super) layout: Layout,
     pub(super) boot: Declared,
 }
 
 impl Run<'_> {
-    /// Builds the system, and the disko script if that was evaluated.
+    /// Builds the system, and the disko script if that was evaluated. A local build is tried first even if the host
+    /// has another architecture, because only Nix knows whether it has a remote builder for it.
     pub(super) async fn build(
         &self,
         evaluated: Evaluated,
         installation: &Installation,
         workspace: &Workspace,
     ) -> Result<Built, StepError> {
-        let (system, is_on_host) = self
-            .build_system(&evaluated.derivation, installation, workspace)
-            .await?;
-        let mut disko_script = None;
-        if let Some(derivation) = &evaluated.disk_layout {
-            let (nix, root) = (&self.reconciler.nix, workspace.path().join("disko"));
-            let built =
-                nix.build_disk_layout(derivation, &root, &self.redactor, &self.progress_sender);
-            disko_script = Some(built.await?);
-        }
+        // Before a full installation, the host has no Nix store to build in.
+        let has_store = *installation == Installation::Skip;
+        let local = match self.reconciler.settings.build_on == BuildOn::Operator || !has_store {
+            true => self.build_locally(&evaluated, workspace).await?,
+            false => None,
+        };
+        let (derivation, is_on_host) = (evaluated.derivation, local.is_none());
+        let (system, disko_script) = match local {
+            Some(local) => local,
+            None if has_store => (self.build_on_host(&derivation, workspace).await?, None),
+            None => (
+                self.reconciler
+                    .nix
+                    .output_of(&derivation, &self.redactor)
+                    .await?,
+                evaluated.disk_layout,
+            ),
+        };
         Ok(Built {
             system,
             is_on_host,
+            deferred: (is_on_host && !has_store).then_some(derivation),
             disko_script,
             layout: evaluated.installation,
             boot: evaluated.boot,
         })
     }
 
-    /// Builds the system, and returns its store path and whether it was built on the host. A local
-    /// build is tried first even if the host has another architecture, because Nix may have a remote
-    /// builder for that architecture and only Nix knows which builders are configured.
-    async fn build_system(
+    /// Returns the system and the disko script; `None` if the operator has no builder for their platform.
+    async fn build_locally(
         &self,
-        derivation: &StorePath,
-        installation: &Installation,
+        evaluated: &Evaluated,
         workspace: &Workspace,
-    ) -> Result<(StorePath, bool), StepError> {
-        // Before a full installation, the host has no Nix store to build in.
-        let host_can_build = *installation == Installation::Skip;
-        if self.reconciler.settings.build_on == BuildOn::Operator || !host_can_build {
-            let (nix, root) = (&self.reconciler.nix, workspace.path().join("system"));
-            match nix
-                .build(derivation, &root, &self.redactor, &self.progress_sender)
-                .await
-            {
-                Err(error) if error.needs_other_platform() => {
-                    if !host_can_build {
-                        return Err(StepError::NoBuilder(error));
-                    }
-                    let machine = self.attempt.machine.name_any();
-                    tracing::info!(
-                        machine,
-                        "no builder is available for the host's platform; building on the host"
-                    );
-                }
-                built => return Ok((built?, false)),
-            }
+    ) -> Result<Option<(StorePath, Option<StorePath>)>, StepError> {
+        let (nix, redactor, progress) =
+            (&self.reconciler.nix, &self.redactor, &self.progress_sender);
+        let root = |name| workspace.path().join(name);
+        let built: Result<_, NixError> = async {
+            let system = nix
+                .build(&evaluated.derivation, &root("system"), redactor, progress)
+                .await?;
+            let Some(layout) = &evaluated.disk_layout else {
+                return Ok((system, None));
+            };
+            Ok((
+                system,
+                Some(
+                    nix.build_disk_layout(layout, &root("disko"), redactor, progress)
+                        .await?,
+                ),
+            ))
         }
-        Ok((self.build_on_host(derivation, workspace).await?, true))
+        .await;
+        match built {
+            Err(error) if error.needs_other_platform() => {
+                let machine = self.attempt.machine.name_any();
+                tracing::info!(
+                    machine,
+                    "no builder is available for the host's platform; building on the host"
+                );
+                Ok(None)
+            }
+            built => Ok(Some(built?)),
+        }
     }
 
     /// Copies the derivation to the host and builds it there.
-    async fn build_on_host(
+    pub(super) async fn build_on_host(
         &self,
         derivation: &StorePath,
         workspace: &Workspace,

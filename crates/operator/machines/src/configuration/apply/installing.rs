@@ -93,7 +93,8 @@ impl Run<'_> {
         };
         let payload = Payload {
             disko_script,
-            system: &built.system,
+            system: built.deferred.as_ref().unwrap_or(&built.system),
+            is_built: built.deferred.is_none(),
             layout: &built.layout,
         };
         let slot = self.wait_for_slot().await?;

@@ -35,17 +35,13 @@ impl Layout {
     /// with special characters, including URLs with credentials, are therefore left out. The
     /// operator uploads whatever the installer cannot download.
     pub(super) fn remote_program(&self) -> Option<String> {
-        let is_plain = |value: &&String| {
-            let is_allowed = |it: char| it.is_ascii_alphanumeric() || ":/._-+=?".contains(it);
-            !value.is_empty() && value.chars().all(is_allowed)
-        };
         let options = [
             ("extra-substituters", &self.substituters),
             ("extra-trusted-public-keys", &self.trusted_public_keys),
         ];
         let mut words = vec!["nix-store"];
         for (name, values) in options {
-            for value in values.iter().filter(is_plain) {
+            for value in values.iter().filter(|it| is_plain(it)) {
                 words.extend(["--option", name, value]);
             }
         }
@@ -55,6 +51,28 @@ impl Layout {
         };
         (words.len() > 1).then(|| words.join(" ").chars().map(encode).collect())
     }
+
+    /// Returns the same binary caches as a Nix value for `nix.settings`.
+    pub(super) fn nix_settings(&self) -> String {
+        let list = |values: &[String]| {
+            String::from_iter(
+                values
+                    .iter()
+                    .filter(|it| is_plain(it))
+                    .map(|it| format!("\"{it}\" ")),
+            )
+        };
+        format!(
+            "{{ substituters = [ {}]; trusted-public-keys = [ {}]; }}",
+            list(&self.substituters),
+            list(&self.trusted_public_keys)
+        )
+    }
+}
+
+fn is_plain(value: &str) -> bool {
+    let is_allowed = |it: char| it.is_ascii_alphanumeric() || ":/._-+=?".contains(it);
+    !value.is_empty() && value.chars().all(is_allowed)
 }
 
 #[cfg(test)]

@@ -5,7 +5,8 @@ pub mod lab;
 
 use std::fmt::Debug;
 use std::future::ready;
-use std::path::Path;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -163,6 +164,25 @@ impl Cluster {
     pub fn attempts(&self) -> usize {
         let attempts = self.directory.path().join("attempts");
         std::fs::read_dir(attempts).map_or(0, Iterator::count)
+    }
+
+    /// Returns a script that runs `program` with the private Nix store at `/nix`, where `--eval-store auto` looks for it.
+    pub fn with_store_at_nix(&self, program: &Path) -> PathBuf {
+        let (base, own_nix) = (
+            self.base_path(),
+            include_str!("../../../../../dev/sandbox/src/stack/own-nix.sh"),
+        );
+        std::fs::create_dir(base.join("root")).unwrap();
+        std::fs::write(base.join("own-nix.sh"), own_nix).unwrap();
+        let script = format!(
+            "#!/bin/sh\nexec unshare --mount sh {0}/own-nix.sh {0}/root {0}/store/nix {1} \"$@\"\n",
+            base.display(),
+            program.display()
+        );
+        std::fs::write(base.join("wrapper"), script).unwrap();
+        std::fs::set_permissions(base.join("wrapper"), std::fs::Permissions::from_mode(0o755))
+            .unwrap();
+        base.join("wrapper")
     }
 
     /// Returns the operator's state directory.

@@ -7,11 +7,12 @@
 # `impostor` replaces the host key on the way, `hold` names a point at which it stops.
 set -eu
 here=$(dirname "$0")
-disko='' system='' host='' extra='' build_on=auto settings=compress=true
+flake='' disko='' system='' host='' extra='' build_on=auto settings=compress=true
 port=22
 while [ $# -gt 0 ]; do
   case $1 in
     --store-paths) disko=$(readlink -f "$2") system=$(readlink -f "$3"); shift 2 ;;
+    --flake) flake=$2; shift ;;
     --build-on) build_on=$2; shift ;;
     --ssh-store-setting) settings="$settings&$2=$3"; shift 2 ;;
     --target-host) host=$2; shift ;;
@@ -28,7 +29,9 @@ case $build_on in
   local | remote) ;;
   *) echo "aborted: Unknown mode : $build_on" >&2; exit 1 ;;
 esac
-if [ ! -e "$disko" ] || [ ! -e "$system" ]; then
+if [ -n "$flake" ]; then
+  [ "$build_on" = remote ]
+elif [ ! -e "$disko" ] || [ ! -e "$system" ]; then
   echo "aborted: $disko and $system must be existing store-paths" >&2
   exit 1
 fi
@@ -43,6 +46,12 @@ remote() {
 upload() {
   NIX_SSHOPTS=$options nix --extra-experimental-features 'nix-command flakes' copy \
     --to "ssh://$host?$settings" "$1"
+}
+
+build() {
+  NIX_SSHOPTS=$options nix --extra-experimental-features 'nix-command flakes' build --no-link --json \
+    "${flake%#*}#nixosConfigurations.\"${flake#*#}\".config.system.build.$1" \
+    --eval-store auto --store "ssh-ng://$host?$settings" | sed 's/.*"out":"\([^"]*\)".*/\1/' | grep /nix/store
 }
 
 point() {
@@ -60,7 +69,7 @@ until remote true; do sleep 0.1; done
 echo "### Gathering machine facts ###"
 remote true
 point before-disk
-upload "$disko"
+if [ -n "$flake" ]; then disko=$(build diskoScript); else upload "$disko"; fi
 
 echo "### Formatting hard drive with disko ###"
 remote "$disko"
@@ -82,7 +91,7 @@ if [ -e "$here/impostor" ]; then
 fi
 
 echo "### Uploading the system closure ###"
-upload "$system"
+if [ -n "$flake" ]; then system=$(build toplevel); else upload "$system"; fi
 tar -C "$extra" -cpf- . | remote 'tar -C / -xf- --no-same-owner'
 
 echo "### Installing NixOS ###"
