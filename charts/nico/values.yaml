@@ -15,6 +15,13 @@ crds:
 # Environment variables listed in `nico operator --help`, such as `NIO_BUILD_ON: target`.
 env: {}
 
+# Boots machines from the network. The Pod then uses its node's network, so choose the node with `nodeSelector`.
+netboot:
+  # The node's interface in the machines' network. Empty turns network boot off.
+  interface: ""
+  # The namespace of the Machines that boot. Defaults to the release's namespace.
+  namespace: ""
+
 # Settings for nix.conf. The operator collects garbage daily; with these limits, Nix also does so during a build.
 nixConfig:
   min-free: 5G

@@ -22,6 +22,11 @@ spec:
       # Replaced by the `token` volume, which Nix builds cannot read.
       automountServiceAccountToken: false
       enableServiceLinks: false
+      {{- if .Values.netboot.interface }}
+      # DHCP broadcasts do not reach a Pod network.
+      hostNetwork: true
+      dnsPolicy: ClusterFirstWithHostNet
+      {{- end }}
       {{- pick .Values "terminationGracePeriodSeconds" "imagePullSecrets" "nodeSelector" "tolerations" "affinity" | toYaml | nindent 6 }}
       containers:
         - name: operator
@@ -38,8 +43,14 @@ spec:
                 {{- range $name, $value := .Values.nixConfig }}
                 {{ $name }} = {{ include "nico.text" $value }}
                 {{- end }}
+            {{- if .Values.netboot.interface }}
+            - name: NICO_NETBOOT
+              value: {{ .Values.netboot.interface | quote }}
+            - name: NICO_BOOT_NAMESPACE
+              value: {{ .Values.netboot.namespace | default .Release.Namespace | quote }}
+            {{- end }}
             {{- range $name, $value := .Values.env }}
-            {{- if has $name (list "NICO_IDENTITY" "NICO_NAMESPACE" "NIX_CONFIG" "NIO_BASE_CONFIG_PATH" "METRICS_PORT" "HEALTH_CHECK_PORT") }}
+            {{- if has $name (list "NICO_IDENTITY" "NICO_NAMESPACE" "NICO_NETBOOT" "NICO_BOOT_NAMESPACE" "NIX_CONFIG" "NIO_BASE_CONFIG_PATH" "METRICS_PORT" "HEALTH_CHECK_PORT") }}
             {{- fail (printf "env.%s is set by the chart" $name) }}
             {{- end }}
             - name: {{ $name }}
@@ -63,7 +74,7 @@ spec:
             seccompProfile: {type: RuntimeDefault}
             capabilities:
               drop: [ALL]
-              add: [CHOWN, DAC_OVERRIDE, FOWNER, KILL, SETGID, SETUID]
+              add: [CHOWN, DAC_OVERRIDE, FOWNER, KILL, SETGID, SETUID{{ if .Values.netboot.interface }}, NET_BIND_SERVICE{{ end }}]
           volumeMounts:
             - {name: store, mountPath: /nix}
             - {name: mirrors, mountPath: /var/lib/nico}

@@ -1,6 +1,7 @@
 //! `nico machines`: lists, adds, changes and removes machines.
 
 mod accept;
+mod invite;
 mod lifecycle;
 mod list;
 mod remote;
@@ -41,6 +42,7 @@ enum Command {
     /// Exit codes: 0 all listed machines are ready, 3 at least one is not, 1 the machines could not be read.
     #[command(visible_alias = "ls")]
     List(list::List),
+    Invite(invite::Invite),
     Add(Add),
     Accept(accept::Accept),
     Maintenance(lifecycle::Maintenance),
@@ -97,6 +99,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         None => return list::run(&arguments.list).await,
         Some(Command::Add(arguments)) => return add(&arguments).await,
         Some(Command::List(arguments)) => return list::run(&arguments).await,
+        Some(Command::Invite(arguments)) => invite::run(&arguments).await?,
         Some(Command::Accept(arguments)) => accept::run(&arguments).await?,
         Some(Command::Maintenance(arguments)) => lifecycle::maintenance(&arguments).await?,
         Some(Command::Remove(arguments)) => lifecycle::remove(&arguments).await?,

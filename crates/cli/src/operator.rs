@@ -1,6 +1,7 @@
 //! `nico operator`: the controllers of machines and clusters in one process.
 
 mod kinds;
+mod netboot;
 mod settings;
 mod tools;
 
@@ -11,6 +12,7 @@ use anyhow::Context as _;
 use kube::{Client, Config};
 use nico_api::labels::PAUSED_AFTER_RESTORE;
 use nico_api::operator::{LEASE, VERSION};
+use nico_netboot::Netboot;
 use nico_runtime::context::Context;
 use nico_runtime::events::Events;
 use nico_runtime::leader::{Candidate, Fence, Timing};
@@ -21,6 +23,7 @@ use prometheus_client::registry::Registry;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
+use crate::output::Screen;
 use crate::{connection, version};
 pub(crate) use settings::Arguments;
 
@@ -47,6 +50,9 @@ pub(crate) fn register_metrics(registry: &mut Registry) -> Metrics {
 }
 
 pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
+    if let Some(settings) = arguments.boot.dnsmasq()? {
+        return Ok(Screen::new().write(&settings)?);
+    }
     arguments.process.start_log()?;
     let stop = shutdown::on_signal(SecondSignal::EndsAtOnce)?;
     let config = Config::infer().await.context(
@@ -62,6 +68,7 @@ pub(crate) struct Operator {
     arguments: Arguments,
     context: Context,
     metrics: Metrics,
+    netboot: Option<Netboot>,
     /// The state that `/readyz` reports.
     #[cfg(feature = "server")]
     pub(crate) readiness: Readiness,
@@ -84,6 +91,12 @@ impl Operator {
             .as_deref()
             .unwrap_or(client.default_namespace())
             .to_owned();
+        let settings = arguments.machines().configurations;
+        let netboot = arguments
+            .boot
+            .settings(&settings.base_path)
+            .map(Netboot::open);
+        let netboot = netboot.transpose().context("cannot start network boot")?;
         let mut registry = Registry::default();
         let metrics = register_metrics(&mut registry);
         let (process, readiness) = (&arguments.process, Readiness::default());
@@ -96,7 +109,6 @@ impl Operator {
                 .context("cannot serve health probes; choose another --health-check-port")?;
         info!(%metrics_address, %probes_address, namespace, "started");
         readiness.set(true);
-        let settings = arguments.machines().configurations;
         #[cfg_attr(not(feature = "server"), expect(unused_variables))]
         let warnings = stop
             .run_until_cancelled(tools::check(&client, &settings))
@@ -112,6 +124,7 @@ impl Operator {
             arguments,
             context,
             metrics,
+            netboot,
             #[cfg(feature = "server")]
             readiness,
             #[cfg(feature = "server")]
@@ -150,6 +163,7 @@ impl Operator {
                 &self.arguments,
                 self.metrics.clone(),
                 self.sync_directory.as_deref(),
+                self.netboot.as_ref(),
             ));
             let lost = leadership.lost();
             let ended = tokio::select! {
@@ -191,6 +205,7 @@ async fn control(
     arguments: &Arguments,
     metrics: Metrics,
     sync_directory: Option<&Path>,
+    netboot: Option<&Netboot>,
 ) -> anyhow::Result<()> {
     let installed = kinds::wait_until_installed(&context.client);
     if context
@@ -218,6 +233,12 @@ async fn control(
         metrics.clusters,
         evaluate,
     );
+    let netboot = async {
+        if let Some(netboot) = netboot {
+            netboot.run(context.clone()).await;
+        }
+        Ok(())
+    };
     let sync = async {
         if let Some(directory) = sync_directory {
             let clusters = arguments.clusters();
@@ -226,7 +247,7 @@ async fn control(
                 allow_file_urls: clusters.allow_file_urls,
                 default_git_repo: clusters.default_git_repo,
             };
-            nico_sync::run(context, settings, metrics.sync).await;
+            nico_sync::run(context.clone(), settings, metrics.sync).await;
         }
         Ok(())
     };
@@ -234,6 +255,7 @@ async fn control(
         async { machines.await.context("the machine controllers failed") },
         async { clusters.await.context("the cluster controller failed") },
         sync,
+        netboot,
     )?;
     Ok(())
 }

@@ -50,6 +50,13 @@ enum Command {
     /// Run a simulated Talos cluster and create a repository for it.
     #[cfg(feature = "talos")]
     Talos(talos::Arguments),
+    /// Boot this sandbox host from the network.
+    #[command(hide = true)]
+    Firmware {
+        /// How often to ask for a boot offer.
+        #[arg(long, value_name = "NUMBER")]
+        attempts: u32,
+    },
     /// Run a simulated k3s.
     #[command(hide = true, name = "k3s")]
     K3s(Simulation),
@@ -137,6 +144,7 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<()> {
             Command::Shell { id } => Ok(tutorial::open_shell(id.as_deref())?),
             Command::Up(arguments) => up(&arguments).await,
             Command::Clean => clean(),
+            Command::Firmware { attempts } => Ok(nico_sandbox::netboot::boot(attempts)?),
             Command::Kubelet(arguments) => deprecated::kubelet(arguments).await,
             Command::Etcd(arguments) => deprecated::etcd(arguments).await,
             #[cfg(feature = "mesh")]

@@ -2,6 +2,7 @@
 
 mod kubeconfigs;
 mod names;
+mod stick;
 
 use std::fs;
 use std::net::SocketAddr;
@@ -95,6 +96,7 @@ enum Command {
     Kubeconfig(kubeconfigs::Command),
     /// Resume the operator after a restore from a backup.
     Resume(Connection),
+    Stick(stick::Arguments),
 }
 
 impl Data {
@@ -136,6 +138,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let answer = match &arguments.command {
         None => return serve(arguments).await,
         Some(Command::Kubeconfig(command)) => return kubeconfigs::run(command).await,
+        Some(Command::Stick(arguments)) => stick::run(arguments).await?,
         Some(Command::Login { view, connection }) => {
             let management = connection.open().await?;
             let failed = format!("cannot create a login link at {}", management.url);
@@ -163,6 +166,10 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
 
 async fn serve(arguments: Arguments) -> anyhow::Result<()> {
     let mut settings = arguments.operator;
+    if let Some(settings) = settings.boot.dnsmasq()? {
+        return Ok(Screen::new().write(&settings)?);
+    }
+    let has_netboot = settings.boot.netboot.is_some();
     settings.process.start_log()?;
     let stop = shutdown::on_signal(SecondSignal::EndsAtOnce)?;
     let read = |file: PathBuf| {
@@ -225,6 +232,7 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         fingerprint.as_deref(),
         other_directory.as_deref(),
         is_held,
+        has_netboot,
     ))?;
     // While this API is silent, nobody else can take the Lease either: a slow disk must not cut off an installation.
     let ended = operator
@@ -279,6 +287,7 @@ fn greeting(
     fingerprint: Option<&str>,
     other_directory: Option<&Path>,
     is_held: bool,
+    has_netboot: bool,
 ) -> String {
     let warning = fingerprint.map(|it| {
         format!("The certificate is self-signed, so your browser will show a warning. SHA-256 fingerprint:\n  {it}\n")
@@ -287,6 +296,11 @@ fn greeting(
         true => {
             "nico status          # the operator is paused after a restore and changes nothing
   nico server resume   # once the old server is shut down"
+        }
+        false if has_netboot => {
+            "nico machines invite   # then boot the machines from the network
+  nico machines accept --all
+  nico init clusters --repository URL"
         }
         false => {
             "nico machines add ADDRESS...

@@ -8,6 +8,7 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, ensure};
 use kube::Client;
 use nico_e2e::{Process, eventually, nico_binary, output};
+use nico_sandbox::host::Host;
 use nico_sandbox::tutorial::Tutorial;
 use nico_sandbox::{Sandbox, stack};
 use serde_json::{Value, json};
@@ -61,6 +62,14 @@ impl Laptop {
 
     pub(crate) fn tutorial(&self) -> Result<&Tutorial> {
         self.tutorial.as_ref().context("it is not the tutorial's")
+    }
+
+    pub(crate) fn host_mut(&mut self, name: &str) -> Result<&mut Host> {
+        let tutorial = self.tutorial.as_mut().context("it is not the tutorial's")?;
+        tutorial
+            .sandbox_mut()
+            .host_mut(name)
+            .context("no such host")
     }
 
     pub(crate) fn sandbox(&self) -> Result<&Sandbox> {

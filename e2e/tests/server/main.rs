@@ -14,6 +14,7 @@ mod full_disk;
 mod git_sync;
 mod laptop;
 mod manual;
+mod netboot;
 mod process;
 mod sync_crashes;
 mod tutorial;

@@ -4,8 +4,9 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
 use anyhow::{Context, Result, ensure};
-use kube::Api;
-use nico_api::KubernetesCluster;
+use kube::api::ListParams;
+use kube::{Api, ResourceExt};
+use nico_api::{KubernetesCluster, Machine};
 use nico_e2e::needles::assert_secrets_are_confined;
 use nico_e2e::{Process, eventually, skipped_without};
 use nico_sandbox::host::Host;
@@ -109,7 +110,7 @@ impl Step {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn six_commands_create_a_cluster_and_pushes_change_and_extend_it() -> Result<()> {
-    let [server, add, accept, init, push, watch] = steps("2.", "7.")?;
+    let [server, invite, pending, accept, init, push, watch] = steps("2.", "7.")?;
     if skipped_without(&[browser::PROGRAMS, PROGRAMS].concat()) {
         return Ok(());
     }
@@ -127,13 +128,28 @@ async fn six_commands_create_a_cluster_and_pushes_change_and_extend_it() -> Resu
     let client = laptop.client().await?;
     let clusters: Api<KubernetesCluster> = Api::default_namespaced(client.clone());
 
-    add.run(&laptop)?;
+    laptop.tutorial()?.boot_from_network()?;
+    invite.run(&laptop)?;
+    let machines: Api<Machine> = Api::default_namespaced(client.clone());
+    let booted = eventually("five machines are pending", async || {
+        let mut all = machines.list(&ListParams::default()).await?.items;
+        all.retain(|it| !it.is_booting() && it.facts().os_id().is_some());
+        Ok((all.len() == 5).then_some(all))
+    })
+    .await?;
+    pending.check(&shell(
+        &laptop,
+        &format!("{} || [ $? = 3 ]", pending.command),
+    )?)?;
     laptop.expect("init clusters", 1, "has not been accepted yet")?;
     // The web UI works without scripts, and by the keyboard alone.
     let browser = Browser::log_in(sandbox, &link, false).await?;
     browser.photograph("home")?;
-    let button = r#"[value="accept:default/w-02"]"#;
-    browser.tab_to(button).await?;
+    let last = booted.iter().find(|it| it.address() == Some("10.0.0.22"));
+    let row = format!("default/{}", last.context("no fifth machine")?.name_any());
+    browser.fill(&format!("name:{row}"), "w-02").await?;
+    let button = format!(r#"[value="accept:{row}"]"#);
+    browser.tab_to(&button).await?;
     browser.press(ENTER)?;
     browser
         .holds(&format!("!document.querySelector('{button}')"))

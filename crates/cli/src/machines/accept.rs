@@ -15,13 +15,13 @@ use crate::output::Screen;
 
 /// Accept pending machines so that clusters can select them.
 ///
-/// Machines can be given by name or by address. With --all, those that are named after their address become
+/// Machines can be given by name, by address, or by the two words on their screen. With --all, those that are named after their address become
 /// cp-01, w-01 and so on, and the others keep their host names. Before the first cluster exists, --all also gives
 /// every machine a role for `nico init`. Unless you choose the control plane nodes, they are the machines with
 /// names such as cp-01 or master1, or else the three lowest addresses, or the lowest one of fewer than three.
 #[derive(Args)]
 pub(super) struct Accept {
-    /// Name or address of a pending Machine.
+    /// Name, address or words of a pending Machine.
     #[arg(required_unless_present = "all", value_name = "MACHINE")]
     machines: Vec<String>,
     /// Accept all pending machines of the namespace.
@@ -74,6 +74,16 @@ pub(super) async fn run(arguments: &Accept) -> anyhow::Result<()> {
         Screen::remark("No machine is pending; add one with `nico machines add ADDRESS`.");
         return Ok(());
     }
+    let booting = machines
+        .iter()
+        .filter(|it| arguments.all && it.is_booting());
+    match booting.count() {
+        0 => {}
+        1 => Screen::remark("1 machine is still booting, and is not accepted."),
+        count => Screen::remark(&format!(
+            "{count} machines are still booting, and are not accepted."
+        )),
+    }
     let mut acceptances = arguments.choices(&machines)?;
     if arguments.all {
         let clusters = management.api::<KubernetesCluster>();
@@ -101,13 +111,7 @@ pub(super) async fn run(arguments: &Accept) -> anyhow::Result<()> {
             super::print(&machine)?;
             continue;
         }
-        let details = Vec::from_iter(
-            machine
-                .spec
-                .address()
-                .into_iter()
-                .chain(machine.label(ROLE)),
-        );
+        let details = Vec::from_iter(machine.address().into_iter().chain(machine.label(ROLE)));
         screen.say(&match arguments.all {
             true => format!("{} accepted ({})", machine.name_any(), details.join(", ")),
             false => format!("{} accepted", machine.name_any()),
@@ -169,7 +173,7 @@ impl Accept {
     }
 }
 
-/// Returns the position of the machine with this name, or else of the only one with this address.
+/// Returns the position of the machine with this name or these words, or else of the only one with this address.
 fn position<'a>(
     machines: impl Iterator<Item = &'a Machine> + Clone,
     word: &str,
@@ -179,9 +183,15 @@ fn position<'a>(
     if let Some(index) = machines.clone().position(|it| it.name_any() == word) {
         return Ok(index);
     }
+    let words = word.to_lowercase().replace(' ', "-");
+    let shows_words =
+        |it: &Machine| it.is_pending() && it.boot().is_some_and(|it| it.words == words);
+    if let Some(index) = machines.clone().position(shows_words) {
+        return Ok(index);
+    }
     let mut found = machines
         .enumerate()
-        .filter(|(_, it)| it.spec.address() == Some(word));
+        .filter(|(_, it)| it.address() == Some(word));
     let (index, _) = found.next().with_context(|| {
         format!(
             "no {what} has the name or address {word:?}; run `nico machines --pending` to list them"

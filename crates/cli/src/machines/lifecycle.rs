@@ -131,6 +131,6 @@ fn describe(removal: &Removal) -> String {
             }
         ),
     };
-    let address = machine.spec.address().unwrap_or_default();
+    let address = machine.address().unwrap_or_default();
     format!("  {} ({address}): {effect}", machine.name_any())
 }

@@ -115,7 +115,12 @@ impl Followed for Table {
 
     fn is_same(&self, other: &Self) -> bool {
         let (one, other) = (&self.inventory, &other.inventory);
-        (&one.machines, &one.unread, &one.operator)
-            == (&other.machines, &other.unread, &other.operator)
+        (&one.machines, &one.unread, &one.operator, &one.netboot)
+            == (
+                &other.machines,
+                &other.unread,
+                &other.operator,
+                &other.netboot,
+            )
     }
 }

@@ -80,6 +80,9 @@ pub(crate) struct Arguments {
     /// Allow `file` URLs, which give access to the operator's file system.
     #[arg(long, env = "NIO_ALLOW_FILE_URLS", value_name = "BOOL", default_value_t = false, action = clap::ArgAction::Set)]
     allow_file_urls: bool,
+
+    #[command(flatten, next_help_heading = "Network boot options")]
+    pub(crate) boot: super::netboot::Arguments,
 }
 
 impl Arguments {

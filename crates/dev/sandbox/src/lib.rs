@@ -11,6 +11,7 @@
 //! - [`stack`]: API server and operator as processes
 //! - [`manifests`], [`kubectl`]: what a user applies, and with what
 //! - [`tutorial`]: the machines, Git repository and workstation of the tutorial
+//! - [`netboot`]: a simulated firmware and installer for network boot
 //! - [`proof`]: what must be true once a cluster is deleted
 //! - [`demo`](demo()), [`up`], [`clean`]: what `nico sandbox` does
 //!
@@ -31,6 +32,7 @@ mod k3s;
 pub mod kubeadm;
 pub mod kubectl;
 pub mod manifests;
+pub mod netboot;
 pub mod network;
 pub mod proof;
 pub mod real_k3s;

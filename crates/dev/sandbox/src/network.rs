@@ -15,6 +15,9 @@ use std::time::Duration;
 use crate::command::{CommandError, run, run_with_input};
 use crate::state::{self, StateError};
 
+/// The name of the bridge, which is also the interface of the tutorial's workstation.
+pub const BRIDGE: &str = "eth0";
+
 /// Why the network of a sandbox cannot be made.
 #[derive(Debug, thiserror::Error)]
 pub enum NetworkError {
@@ -70,21 +73,21 @@ impl Network {
         ))?;
         let management = network.management();
         let uplink = match addresses {
-            Addresses::Routed => "link set uplink master bridge up\n".to_owned(),
+            Addresses::Routed => format!("link set uplink master {BRIDGE} up\n"),
             // The default route leads nowhere. `nico server` advertises the source address of that route.
             Addresses::Isolated => format!(
                 "address add {management}/24 dev uplink\n\
                  link set uplink up\n\
-                 route add default dev bridge src {management}\n"
+                 route add default dev {BRIDGE} src {management}\n"
             ),
         };
         ip_in(
             &namespace,
             &format!(
                 "link set lo up\n\
-                 link add bridge type bridge\n\
-                 address add {}/24 dev bridge\n\
-                 link set bridge up\n\
+                 link add {BRIDGE} type bridge\n\
+                 address add {}/24 dev {BRIDGE}\n\
+                 link set {BRIDGE} up\n\
                  {uplink}",
                 network.address(2)
             ),
@@ -102,7 +105,7 @@ impl Network {
             &bridge,
             &format!(
                 "link add port{number} type veth peer name eth0 netns {namespace}\n\
-                 link set port{number} master bridge up\n"
+                 link set port{number} master {BRIDGE} up\n"
             ),
         )?;
         ip_in(
@@ -110,6 +113,15 @@ impl Network {
             &format!("link set lo up\naddress add {address}/24 dev eth0\nlink set eth0 up\n"),
         )?;
         Ok(())
+    }
+
+    /// Gives a host another address.
+    pub(crate) fn set_address(&self, host: &str, number: u8) -> Result<(), NetworkError> {
+        let commands = format!(
+            "address flush dev eth0 scope global\naddress add {}/24 dev eth0\n",
+            self.address(number)
+        );
+        ip_in(&state::namespace(&self.id, Some(host)), &commands)
     }
 
     /// Plugs the cable of a host in or out.

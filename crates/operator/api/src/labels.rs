@@ -132,6 +132,13 @@ pub const ENROLMENT: &str = "nico.homystack.com/enrolment";
 /// The value of [`ENROLMENT`].
 pub const PENDING: &str = "pending";
 
+/// Annotation on a Machine that has booted from the network: its [`Boot`](crate::netboot::Boot) record, as JSON.
+pub const BOOT: &str = "nico.homystack.com/boot";
+
+/// Annotation on a Machine whose spec is in Git: its `spec.ipAddress`, a space, and the address to which the host has
+/// moved. It has no effect once the spec has another address.
+pub const MOVED: &str = "nico.homystack.com/moved";
+
 /// Annotation on the operator's Lease after a restore, with the time of the backup. No operator
 /// becomes leader while the annotation is present.
 pub const PAUSED_AFTER_RESTORE: &str = "nico.homystack.com/held";

@@ -10,6 +10,7 @@
 //! - [`git_sync`]: `GitSync`, a directory of manifests that `nico server` keeps applied
 //! - [`condition`], [`reason`]: Kubernetes conditions and their reasons
 //! - [`labels`], [`names`], [`references`]: labels, annotations, validated names, object references
+//! - [`netboot`]: the records of network boot
 //! - [`operator`]: the operator's liveness, derived from its Lease
 //! - [`crds`]: all CustomResourceDefinitions
 
@@ -21,6 +22,7 @@ pub mod labels;
 pub mod machine;
 pub mod machine_operation;
 pub mod names;
+pub mod netboot;
 pub mod nixos_configuration;
 pub mod operator;
 pub mod reason;

@@ -10,6 +10,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use crate::netboot::Boot;
 use crate::references::{PasswordReference, SecretReference};
 use crate::{condition, labels};
 pub use facts::{Disk, Facts, NixosFacts, OperatingSystem, retain_identifying};
@@ -245,6 +246,39 @@ impl JumpHost {
 }
 
 impl Machine {
+    /// Returns the address to connect to: the one in the spec, unless the host has [moved](Self::moved_to).
+    pub fn address(&self) -> Option<&str> {
+        self.moved_to().or(self.spec.address())
+    }
+
+    /// Returns the address at which NICO has found a host that no longer has the one in its spec.
+    pub fn moved_to(&self) -> Option<&str> {
+        let moved = kube::ResourceExt::annotations(self).get(labels::MOVED)?;
+        let (from, to) = moved.split_once(' ')?;
+        let is_valid = to.parse::<std::net::IpAddr>().is_ok();
+        (is_valid && self.spec.ip_address.as_deref() == Some(from)).then_some(to)
+    }
+
+    /// Returns the record of the machine's boot from the network.
+    pub fn boot(&self) -> Option<Boot> {
+        serde_json::from_str(kube::ResourceExt::annotations(self).get(labels::BOOT)?).ok()
+    }
+
+    /// Whether the machine has loaded the installer from the network, and NICO has not reached it yet.
+    pub fn is_booting(&self) -> bool {
+        self.is_pending()
+            && kube::ResourceExt::annotations(self).contains_key(labels::BOOT)
+            && (self.spec.ssh_host_keys.is_empty() || !self.is_identified())
+    }
+
+    /// Whether the machine has a system on its disk, or is getting one.
+    pub fn is_installed(&self) -> bool {
+        let system = self.facts().operating_system();
+        self.has_configuration()
+            || kube::ResourceExt::annotations(self).contains_key(labels::FULL_INSTALLATION_APPLIED)
+            || system.is_some_and(|it| it != OperatingSystem::Installer)
+    }
+
     /// Whether the machine was recently reachable over SSH.
     pub fn is_discoverable(&self) -> bool {
         self.status

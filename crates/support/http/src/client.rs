@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
+use std::fs::File;
+use std::io::Write;
 use std::sync::OnceLock;
 use std::time::Duration;
 
 use http::header::LOCATION;
-use http::{Request, Response};
+use http::{Request, Response, StatusCode};
 use reqwest::Url;
 use reqwest::redirect::Policy;
 use rustls::client::WantsClientCert;
@@ -87,8 +89,17 @@ impl Client {
         request: Request<String>,
         limit: u64,
     ) -> Result<Response<Vec<u8>>, Error> {
+        self.send_to(request, limit, None).await
+    }
+
+    async fn send_to(
+        &self,
+        request: Request<String>,
+        limit: u64,
+        file: Option<&File>,
+    ) -> Result<Response<Vec<u8>>, Error> {
         let (timeout, mut received) = (self.timeout, None);
-        let exchange = Box::pin(self.exchange(request, limit, &mut received));
+        let exchange = Box::pin(self.exchange(request, limit, file, &mut received));
         let result = tokio::time::timeout(timeout, exchange).await;
         result.unwrap_or(Err(Error::TimedOut { timeout, received }))
     }
@@ -98,12 +109,34 @@ impl Client {
     /// # Errors
     /// As for [`send`](Self::send), and if the URL or a redirect is invalid.
     pub async fn download(&self, url: &str, limit: u64) -> Result<Response<Vec<u8>>, Error> {
+        self.follow(url, limit, None).await
+    }
+
+    /// Like [`download`](Self::download), but writes the body of a successful response to `file` as it arrives.
+    ///
+    /// # Errors
+    /// As for [`download`](Self::download), and if the file cannot be written.
+    pub async fn download_to(
+        &self,
+        url: &str,
+        limit: u64,
+        file: &File,
+    ) -> Result<StatusCode, Error> {
+        Ok(self.follow(url, limit, Some(file)).await?.status())
+    }
+
+    async fn follow(
+        &self,
+        url: &str,
+        limit: u64,
+        file: Option<&File>,
+    ) -> Result<Response<Vec<u8>>, Error> {
         let invalid = |error: &dyn Display| Error::Invalid(format!("invalid URL: {error}"));
         let mut url = Url::parse(url).map_err(|error| invalid(&error))?;
         for _ in 0..=MAX_REDIRECTS {
             let request = Request::get(url.as_str()).body(String::new());
             let request = request.map_err(|error| invalid(&error))?;
-            let response = self.send(request, limit).await?;
+            let response = self.send_to(request, limit, file).await?;
             let location = response.headers().get(LOCATION);
             let location = location.filter(|_| response.status().is_redirection());
             let Some(location) = location.and_then(|it| it.to_str().ok()) else {
@@ -124,6 +157,7 @@ impl Client {
         &self,
         request: Request<String>,
         limit: u64,
+        file: Option<&File>,
         received: &mut Option<u64>,
     ) -> Result<Response<Vec<u8>>, Error> {
         let mut response = self.start(request).await?;
@@ -133,12 +167,18 @@ impl Client {
         }
         let (mut body, length) = (Vec::new(), received.insert(0));
         loop {
-            match response.chunk().await {
-                Ok(Some(chunk)) => body.extend_from_slice(&chunk),
+            let chunk = match response.chunk().await {
+                Ok(Some(chunk)) => chunk,
                 Err(_) if is_success => return Err(Error::Truncated(*length)),
                 Ok(None) | Err(_) => break,
+            };
+            match file.filter(|_| is_success) {
+                Some(mut file) => file
+                    .write_all(&chunk)
+                    .map_err(|error| Error::Save(error.to_string()))?,
+                None => body.extend_from_slice(&chunk),
             }
-            *length = body.len() as u64;
+            *length += chunk.len() as u64;
             if !is_success && *length > MAX_ERROR_BYTES {
                 break;
             }

@@ -45,6 +45,9 @@ pub enum Error {
     /// The body exceeds the size limit.
     #[error("the response is too large")]
     TooLarge,
+    /// The body cannot be written to its file.
+    #[error("cannot save the response: {0}")]
+    Save(String),
 }
 
 impl From<ProxyError> for Error {

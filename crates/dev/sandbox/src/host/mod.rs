@@ -95,6 +95,8 @@ pub enum Init {
 #[derive(Debug)]
 pub struct Host {
     options: HostOptions,
+    /// The last number of the current address.
+    number: u8,
     sandbox: String,
     network: Network,
     directory: PathBuf,
@@ -129,6 +131,7 @@ impl Host {
         files::write(&directory.join("disk"), &options, &private_key)?;
         network.attach(&options.name, options.number)?;
         let mut host = Self {
+            number: options.number,
             options,
             sandbox: sandbox.to_owned(),
             network: network.clone(),
@@ -149,7 +152,16 @@ impl Host {
 
     /// The address on the bridge.
     pub fn address(&self) -> Ipv4Addr {
-        self.network.address(self.options.number)
+        self.network.address(self.number)
+    }
+
+    /// Moves the host to the address with another last number, as a new DHCP lease would.
+    ///
+    /// # Errors
+    /// If `ip` fails.
+    pub fn set_address(&mut self, number: u8) -> Result<(), HostError> {
+        self.number = number;
+        Ok(self.network.set_address(self.name(), number)?)
     }
 
     /// The public host key, in OpenSSH form.
@@ -228,9 +240,7 @@ impl Host {
             if !self.is_on() {
                 return Some(false);
             }
-            self.network
-                .answers_as_ssh(self.options.number)
-                .then_some(true)
+            self.network.answers_as_ssh(self.number).then_some(true)
         });
         if up != Some(true) {
             return Err(HostError::NotBooted {

@@ -11,7 +11,7 @@ use std::process::Command;
 use crate::command::CommandError;
 use crate::host::{Host, HostError, Init};
 use crate::network::Addresses;
-use crate::sandbox::{Sandbox, SandboxError};
+use crate::sandbox::{FIVE_HOSTS, Sandbox, SandboxError};
 pub use shell::{ShellError, open_shell, run};
 
 /// The URL of the tutorial's Git repository.
@@ -79,9 +79,27 @@ impl Tutorial {
         })
     }
 
+    /// Lets the machines of the first cluster ask for a boot offer until they get one.
+    ///
+    /// # Errors
+    /// If a host is off.
+    pub fn boot_from_network(&self) -> Result<(), HostError> {
+        let firmware = format!(
+            "nico sandbox firmware --attempts {} >/var/log/firmware 2>&1 &",
+            u32::MAX
+        );
+        let mut hosts = self.sandbox.hosts().iter().take(FIVE_HOSTS.len());
+        hosts.try_for_each(|host| prepare(host, &firmware))
+    }
+
     /// Returns the sandbox. The addresses of its hosts are valid only on the workstation.
     pub fn sandbox(&self) -> &Sandbox {
         &self.sandbox
+    }
+
+    /// Returns the sandbox, to change its hosts.
+    pub fn sandbox_mut(&mut self) -> &mut Sandbox {
+        &mut self.sandbox
     }
 
     /// Returns the host that serves [`REPOSITORY`] from `/var/git`.

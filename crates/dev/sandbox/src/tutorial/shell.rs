@@ -46,6 +46,7 @@ pub async fn run(nico: &Path) -> Result<(), ShellError> {
     let mut terminal_closed = signal(SignalKind::hangup())?;
     say("Starting the sandbox...");
     let tutorial = block_in_place(|| Tutorial::create(nico, HOSTS))?;
+    block_in_place(|| tutorial.boot_from_network()).map_err(SandboxError::from)?;
     if !stop.is_cancelled() {
         say(&greeting(&tutorial));
         let mut shell = tokio::process::Command::from(tutorial.on_workstation()?);
@@ -87,7 +88,7 @@ This shell is the workstation of the tutorial \"Create your first cluster\".
   Git repository:    {REPOSITORY} (empty; accepts any deploy key)
   Another terminal:  sudo nico sandbox shell {}
 
-Start with `nico server`, and open its login link in your browser.
+Start with `nico server --netboot eth0`, and open its login link in your browser.
 Exit this shell to remove the sandbox and all files in its home directory.
 ",
         addresses.join(" "),

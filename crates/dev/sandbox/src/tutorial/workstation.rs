@@ -12,7 +12,7 @@ use crate::command::MARK;
 use crate::host::Host;
 use crate::sandbox::{Sandbox, SandboxError};
 use crate::state::{self, StateError, file_error};
-use crate::{stack, tools};
+use crate::{netboot, stack, tools};
 
 /// Covers files in `/etc` with those in the directory `$0`, and runs a program in the home directory.
 /// `ssh` takes its home directory from `/etc/passwd` and ignores `HOME`, and nscd would answer from the real files.
@@ -73,6 +73,7 @@ pub(super) fn create(sandbox: &Sandbox, git_server: &Host) -> Result<(), Sandbox
     ] {
         append(&file, content)?;
     }
+    netboot::write_files(&own, netboot::INITRD_BYTES).map_err(file_error("write", &own))?;
     trust(sandbox.id(), GIT_SERVER, git_server)?;
     let (bin, link) = (own.join("bin"), own.join("bin/nico"));
     let linked = fs::create_dir(bin).and_then(|()| symlink(released(sandbox.nico()), &link));
@@ -108,6 +109,11 @@ pub(super) fn command(id: &str) -> Result<Command, StateError> {
         .env("HOME", &home)
         .env("USER", "root")
         .env("NICO_DATA", home.join(".local/share/nico/server"))
+        .env(
+            "NICO_INSTALLER",
+            directory.join("workstation/installer.tar.gz"),
+        )
+        .env("NICO_IPXE", directory.join("workstation/ipxe"))
         .env("NICO_INIT_NIXPKGS", inputs::reference(&directory))
         .env("NICO_INIT_DISKO", inputs::reference(&directory));
     Ok(command)

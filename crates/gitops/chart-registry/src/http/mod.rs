@@ -129,7 +129,7 @@ fn failure(url: &Url, wanted: Wanted, error: nico_http::Error, unused: Option<&s
     let unused = unused.map_or_else(String::new, |why| format!("; {}", line(why)));
     let (host, reason) = (url.host.clone(), line(&error.to_string()));
     match error {
-        Http::Invalid(problem) => Error::invalid(&problem),
+        Http::Invalid(problem) | Http::Save(problem) => Error::invalid(&problem),
         Http::Connect(_) => Error::Unreachable { host, reason },
         Http::UnknownIssuer | Http::Tls(_) => Error::Tls {
             host,

@@ -138,6 +138,13 @@ impl<'a> Facts<'a> {
     }
 
     /// Returns any fact by its dotted path.
+    /// The MAC addresses of the network interfaces.
+    pub fn mac_addresses(self) -> impl Iterator<Item = &'a str> {
+        let interfaces = self.get("network.interfaces").and_then(Value::as_array);
+        let interfaces = interfaces.into_iter().flatten();
+        interfaces.filter_map(|interface| interface["mac"].as_str())
+    }
+
     pub(super) fn get(self, dotted: &str) -> Option<&'a Value> {
         let mut names = dotted.split('.');
         let first = self.0?.get(names.next()?)?;

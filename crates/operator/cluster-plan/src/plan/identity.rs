@@ -109,7 +109,11 @@ impl<'a> Known<'a> {
             machine: name,
             own_name: machine.facts().hostname(),
             host_name: machine.spec.hostname.as_deref().filter(unless_empty),
-            address: machine.spec.ip_address.as_deref().filter(unless_empty),
+            address: (machine.moved_to()).or(machine
+                .spec
+                .ip_address
+                .as_deref()
+                .filter(unless_empty)),
             id: machine.facts().machine_id(),
         }
     }

@@ -52,7 +52,7 @@ impl MachineEntry {
             .unwrap_or(name.as_str());
         Self {
             name: name.to_string(),
-            ip: machine.spec.address().unwrap_or(hostname).to_owned(),
+            ip: machine.address().unwrap_or(hostname).to_owned(),
             hostname: hostname.to_owned(),
         }
     }

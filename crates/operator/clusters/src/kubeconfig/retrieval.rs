@@ -176,7 +176,7 @@ async fn retrieve_from(
     machine: &Machine,
 ) -> Result<Kubeconfig, RetrievalError> {
     let found = find(hosts, name, machine).await?;
-    let address = machine.spec.address().unwrap_or(name.as_str());
+    let address = machine.address().unwrap_or(name.as_str());
     let (host, port) = found.reachable_at(endpoint, address);
     let server_name =
         certificate::server_name(found.certificate_authority(), &host, port, API_TIMEOUT)

@@ -24,7 +24,10 @@ pub fn between_inventories(before: Option<&Inventory>, after: &Inventory) -> Vec
                 format!("{}{reasons}", machine.state),
             )
         });
+        let netboot = (!report.netboot.is_empty())
+            .then(|| ("network boot".to_owned(), report.netboot.join("; ")));
         warnings(&report.unread, report.operator.clone())
+            .chain(netboot)
             .chain(machines)
             .collect()
     };

@@ -13,6 +13,7 @@ use nico_terminal::tree::Tone;
 use serde::Serialize;
 use serde_json::Value;
 
+use super::booted;
 use super::members::of_configuration;
 use super::snapshot::Snapshot;
 use super::status::{ConfigurationReport, MachineReport, StatusReport};
@@ -34,6 +35,9 @@ pub struct Inventory {
     /// is not allowed to read the operator's Lease.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub operator: Option<String>,
+    /// The problems of network boot, with advice.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub netboot: Vec<String>,
 }
 
 /// A Machine.
@@ -53,7 +57,10 @@ pub struct Entry {
     pub ready: bool,
     /// Whether the machine is waiting to be accepted.
     pub pending: bool,
-    /// Explanations of why the machine is not ready.
+    /// The two words on the screen of a pending machine that has booted from the network.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub words: Option<String>,
+    /// Explanations of why the machine is not ready, or needs attention.
     pub reasons: Vec<String>,
     /// The cluster that has claimed the machine.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -79,19 +86,39 @@ pub fn report(snapshot: &Snapshot, status: &StatusReport) -> Inventory {
         .iter()
         .map(|it| ((it.namespace(), it.spec.machine_ref.name.clone()), it))
         .collect();
-    let machines = snapshot.machines.iter().map(|machine| {
+    let boots = Vec::from_iter(snapshot.machines.iter().map(|it| (it, it.boot())));
+    let boots = || {
+        boots
+            .iter()
+            .map(|(machine, boot)| (*machine, boot.as_ref()))
+    };
+    let machines = boots().map(|(machine, boot)| {
         let (namespace, name) = (machine.namespace().unwrap_or_default(), machine.name_any());
         let member = members.get(&(&*namespace, &*name)).copied();
         let configuration = configurations.get(&(machine.namespace(), name.clone()));
-        let (state, tone, reasons) = state(
-            machine,
-            member,
-            configuration.map(|it| of_configuration(it)),
-        );
+        let boot = boot.filter(|_| machine.is_pending());
+        let (state, tone, mut reasons) = match boot.filter(|_| machine.is_booting()) {
+            Some(boot) => {
+                let (state, tone, reason) = booted::booting(machine, boot, status.observed_at.0);
+                (state.to_owned(), tone, vec![reason])
+            }
+            None => state(
+                machine,
+                member,
+                configuration.map(|it| of_configuration(it)),
+            ),
+        };
+        if let Some(boot) = boot.filter(|_| !machine.is_booting()) {
+            reasons.extend(booted::likenesses(machine, boot, boots()));
+        }
+        reasons.extend(machine.moved_to().map(|it| {
+            format!("it has moved to {it}; set ipAddress in Git, and create a DHCP reservation")
+        }));
         Entry {
-            address: machine.spec.address().unwrap_or_default().to_owned(),
+            address: machine.address().unwrap_or_default().to_owned(),
             ready: tone == Tone::Good,
             pending: machine.is_pending(),
+            words: boot.map(|it| it.words.clone()),
             cluster: machine.label(labels::CLUSTER).map(str::to_owned),
             hardware: hardware(machine),
             labels: machine.labels().clone(),
@@ -108,6 +135,10 @@ pub fn report(snapshot: &Snapshot, status: &StatusReport) -> Inventory {
         machines: machines.collect(),
         unread: status.unread.clone(),
         operator: status.operator.clone().or(status.server_failure.clone()),
+        netboot: snapshot
+            .netboot_services()
+            .flat_map(|it| it.1.problems)
+            .collect(),
     }
 }
 
@@ -124,7 +155,14 @@ fn state(
         return of(&unreachable.reason, Tone::Bad, &unreachable.message);
     }
     if machine.is_pending() {
-        return of("Pending", Tone::Plain, "waiting to be accepted");
+        let words = machine
+            .boot()
+            .map(|it| format!("; its screen shows {}", it.words));
+        return of(
+            "Pending",
+            Tone::Plain,
+            &format!("waiting to be accepted{}", words.unwrap_or_default()),
+        );
     }
     let ready = match condition::find(conditions, READY) {
         None => return of("Unknown", Tone::Busy, "not probed yet"),

@@ -3,6 +3,7 @@
 //! - [`snapshot`]: reads the clusters, Machines and configurations that the user has access to
 //! - [`status`]: builds a [`status::StatusReport`]; [`machine_state`]: the state of one machine
 //! - [`activity`]: the progress of applying configurations; [`inventory`]: all machines, for `nico machines`
+//! - [`booted`]: the machines that have booted from the network
 //! - [`history`]: the deployed commits, for `nico history`
 //! - [`changes`]: differences between two status reports
 //! - [`read`]: observes a cluster as the controller does; [`plan_report`]: the resulting plan;
@@ -13,6 +14,7 @@
 
 mod action_text;
 mod activity;
+mod booted;
 pub mod changes;
 pub mod history;
 pub mod inventory;

@@ -9,12 +9,13 @@ use std::fmt::Debug;
 
 use futures::stream::{self, Stream, StreamExt};
 use k8s_openapi::api::coordination::v1::Lease;
+use k8s_openapi::api::core::v1::ConfigMap;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
 use kube::core::{DeserializeGuard, NamespaceResourceScope};
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client, Resource};
-use nico_api::{GitSync, KubernetesCluster, Machine, NixosConfiguration, operator};
+use nico_api::{GitSync, KubernetesCluster, Machine, NixosConfiguration, netboot, operator};
 use serde_json::{Value, json};
 
 use nico_runtime::paging::small_pages;
@@ -46,6 +47,8 @@ pub struct Snapshot {
     pub leases: Known<Lease>,
     /// The GitSyncs of the scope. Optional, because only the NICO server has them.
     pub syncs: Known<GitSync>,
+    /// The ConfigMaps of network boot. Optional, because it is off by default.
+    pub netboot: Known<ConfigMap>,
     /// The problems of the NICO server. They cannot be watched, so [`Snapshot::follow`] omits them.
     pub server: ServerStatus,
 }
@@ -57,20 +60,25 @@ enum Update {
     Configuration(Box<WatchItem<NixosConfiguration>>),
     Lease(Box<WatchItem<Lease>>),
     Sync(Box<WatchItem<GitSync>>),
+    Netboot(Box<WatchItem<ConfigMap>>),
 }
 
 impl Snapshot {
     /// Reads a snapshot once.
     pub async fn read(client: &Client, scope: &Scope) -> Self {
-        let (clusters, machines, configurations, leases, syncs, server) = tokio::join!(
+        let (clusters, machines, configurations, leases, syncs, netboot, server) = tokio::join!(
             read_clusters(client, scope),
             Known::read_all(api(client, scope)),
             Known::read_all(api(client, scope)),
             Known::list_matching(
                 Api::all(client.clone()),
-                ListParams::default().fields(&operator_lease_selector())
+                ListParams::default().fields(&named(operator::LEASE))
             ),
             Known::read_all(api(client, scope)),
+            Known::list_matching(
+                api(client, scope),
+                ListParams::default().fields(&named(netboot::NAME))
+            ),
             ServerStatus::fetch(client),
         );
         Self {
@@ -79,6 +87,7 @@ impl Snapshot {
             configurations,
             leases,
             syncs,
+            netboot,
             server,
         }
     }
@@ -88,7 +97,7 @@ impl Snapshot {
     pub fn follow(client: &Client, scope: &Scope) -> impl Stream<Item = Self> + use<> {
         let every = watcher::Config::default();
         let clusters_config = match &scope.cluster {
-            Some(name) => every.clone().fields(&format!("metadata.name={name}")),
+            Some(name) => every.clone().fields(&named(name)),
             None => every.clone(),
         };
         let clusters = watcher(api(client, scope), clusters_config).default_backoff();
@@ -97,10 +106,15 @@ impl Snapshot {
             .modify(strip_unused_facts);
         let leases = watcher(
             Api::all(client.clone()),
-            every.clone().fields(&operator_lease_selector()),
+            every.clone().fields(&named(operator::LEASE)),
         )
         .default_backoff();
         let syncs = watcher(api(client, scope), every.clone()).default_backoff();
+        let netboot = watcher(
+            api(client, scope),
+            every.clone().fields(&named(netboot::NAME)),
+        )
+        .default_backoff();
         let configurations = watcher(api(client, scope), every).default_backoff();
         let updates = stream::select_all([
             clusters.map(Box::new).map(Update::Cluster).boxed(),
@@ -111,6 +125,7 @@ impl Snapshot {
                 .boxed(),
             leases.map(Box::new).map(Update::Lease).boxed(),
             syncs.map(Box::new).map(Update::Sync).boxed(),
+            netboot.map(Box::new).map(Update::Netboot).boxed(),
         ]);
         updates
             .scan(Self::default(), |snapshot, update| {
@@ -128,6 +143,7 @@ impl Snapshot {
             Update::Configuration(item) => self.configurations.apply(*item),
             Update::Lease(item) => self.leases.apply(*item),
             Update::Sync(item) => self.syncs.apply(*item),
+            Update::Netboot(item) => self.netboot.apply(*item),
         }
     }
 
@@ -137,6 +153,18 @@ impl Snapshot {
             && self.configurations.is_loaded()
             && self.leases.is_loaded()
             && self.syncs.is_loaded()
+            && self.netboot.is_loaded()
+    }
+
+    /// Returns each network boot service that is on, with the namespace of its machines.
+    pub fn netboot_services(&self) -> impl Iterator<Item = (&str, netboot::Service)> {
+        let services = self.netboot.iter().map(|it| {
+            (
+                it.metadata.namespace.as_deref().unwrap_or_default(),
+                netboot::Service::of(it),
+            )
+        });
+        services.filter(|it| it.1.url.is_some())
     }
 
     /// Returns a warning with advice if no operator is active. Returns `None` if an operator is
@@ -160,8 +188,9 @@ impl Snapshot {
     }
 }
 
-fn operator_lease_selector() -> String {
-    format!("metadata.name={}", operator::LEASE)
+/// The field selector for a name.
+fn named(name: &str) -> String {
+    format!("metadata.name={name}")
 }
 
 /// Strips the hardware facts that no report shows. These facts make up most of a Machine's size.
@@ -178,7 +207,7 @@ fn strip_unused_facts(guard: &mut DeserializeGuard<Machine>) {
         "os": machine.fact("os"),
         "cpu": {"model": machine.fact("cpu.model")},
         "memory": {"mb": machine.fact("memory.mb")},
-        "storage": {"disks": Vec::from_iter(disks.map(|disk| json!({"sizeBytes": disk["sizeBytes"]})))},
+        "storage": {"disks": Vec::from_iter(disks.map(|disk| json!({"sizeBytes": disk["sizeBytes"], "serial": disk["serial"]})))},
         "system": {"serial": machine.fact("system.serial")},
     });
     if let Some(status) = &mut machine.status {

@@ -220,7 +220,7 @@ impl Erasure {
     pub fn describe(&self, layout: &Disks) -> Vec<String> {
         let machine = &self.machine;
         let system = machine.fact("os.name").and_then(Value::as_str);
-        let details: Vec<&str> = (machine.spec.address().into_iter().chain(system)).collect();
+        let details: Vec<&str> = (machine.address().into_iter().chain(system)).collect();
         let mut heading = format!("{} ({})", machine.name_any(), details.join(", "));
         heading.extend(self.condition.map(|condition| format!(", {condition}")));
         let disks: Vec<Disk<'_>> = machine.facts().disks().collect();

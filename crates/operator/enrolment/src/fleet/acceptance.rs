@@ -57,17 +57,26 @@ impl Acceptance {
         self.labels.insert(ROLE.to_owned(), Some(role.to_owned()));
     }
 
-    /// Whether the machine is named after its address, because its host name identified nothing.
+    /// Whether the machine is named after its IP or MAC address, because its host name identified nothing.
     pub fn needs_name(&self) -> bool {
         let spec = &self.machine.spec;
         let generated = name_from_address(spec.address().unwrap_or_default(), spec.port());
-        self.name.is_none() && self.machine.name_any() == generated
+        let name = self.machine.name_any();
+        let is_provisional = self
+            .machine
+            .boot()
+            .is_some_and(|it| name.starts_with(&it.provisional_name()));
+        self.name.is_none() && (name == generated || is_provisional)
     }
 }
 
-/// Returns the pending ones of `machines`, ordered by address.
+/// Returns the pending ones of `machines` that are not still booting, ordered by address.
 pub fn pending<'a>(machines: impl IntoIterator<Item = &'a Machine>) -> Vec<Acceptance> {
-    let mut pending = Vec::from_iter(machines.into_iter().filter(|it| it.is_pending()));
+    let mut pending = Vec::from_iter(
+        machines
+            .into_iter()
+            .filter(|it| it.is_pending() && !it.is_booting()),
+    );
     pending.sort_by_key(|it| {
         let address = it.spec.address().unwrap_or_default();
         (address.parse::<IpAddr>().ok(), address, it.spec.port())
@@ -89,7 +98,16 @@ pub fn assign_roles(acceptances: &mut [Acceptance], machines: &[Machine]) {
     let mut accepted = machines.iter().filter(|it| !it.is_pending());
     let is_chosen = accepted.any(|it| it.label(ROLE) != Some(WORKER))
         || (acceptances.iter()).any(|it| it.role() == Some(CONTROL_PLANE));
-    let mut open = Vec::from_iter(acceptances.iter_mut().filter(|it| it.role().is_none()));
+    let is_new = |it: &Acceptance| {
+        !machines
+            .iter()
+            .any(|earlier| is_earlier_boot(earlier, &it.machine))
+    };
+    let mut open = Vec::from_iter(
+        acceptances
+            .iter_mut()
+            .filter(|it| it.role().is_none() && is_new(it)),
+    );
     let control_plane = ["cp", "control", "controlplane", "master"];
     let is_worker = |it: &Acceptance| is_named(it, &["w", "worker", "agent"]);
     open.sort_by_key(|it| (!is_named(it, &control_plane), is_worker(it)));
@@ -141,11 +159,22 @@ pub fn check_names(acceptances: &[Acceptance], machines: &[Machine]) -> Result<(
     Ok(())
 }
 
-/// Whether `machine` is the result of accepting `pending` under a new name, which was then interrupted.
+/// Whether `machine` was accepted but not installed, and has booted from the network again as `pending`.
+pub(super) fn is_earlier_boot(machine: &Machine, pending: &Machine) -> bool {
+    let mac = |it: &Machine| it.boot().map(|it| it.mac);
+    !machine.is_pending()
+        && !machine.is_installed()
+        && mac(pending).is_some()
+        && mac(machine) == mac(pending)
+}
+
+/// Whether `machine` is the same host as `pending`: its earlier boot, or the result of an acceptance under a new name
+/// that was interrupted.
 fn is_copy(machine: &Machine, pending: &Machine) -> bool {
     let mut spec = pending.spec.clone();
     spec.maintenance = false;
     !machine.is_pending() && !spec.ssh_host_keys.is_empty() && machine.spec == spec
+        || is_earlier_boot(machine, pending)
 }
 
 #[cfg(test)]

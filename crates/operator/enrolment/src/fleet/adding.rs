@@ -69,9 +69,8 @@ impl Fleet {
     ) -> Result<Machine, Error> {
         let mut machine = self.pending(&destination.host, destination.port);
         let known = self.machines().list(&ListParams::default()).await?.items;
-        let has_same_address = |it: &&Machine| {
-            it.spec.address() == machine.spec.address() && it.spec.port() == destination.port
-        };
+        let has_same_address =
+            |it: &&Machine| it.address() == machine.address() && it.spec.port() == destination.port;
         if let Some(same) = known.iter().find(has_same_address) {
             return Ok(same.clone());
         }
@@ -134,7 +133,7 @@ impl Fleet {
     }
 
     /// Builds a pending Machine that is named after its address.
-    fn pending(&self, host: &str, port: u16) -> Machine {
+    pub fn pending(&self, host: &str, port: u16) -> Machine {
         let is_address = host.parse::<IpAddr>().is_ok();
         let spec = MachineSpec {
             ip_address: is_address.then(|| host.to_owned()),

@@ -1,8 +1,9 @@
-//! Operations on the machines of one namespace: add, accept, rename, remove, identify, reboot, and trust a host key.
+//! Operations on the machines of one namespace: add, invite, accept, rename, remove, identify, reboot, and trust a host key.
 
 pub mod acceptance;
 mod adding;
 mod destination;
+mod netboot;
 mod reboot;
 mod removal;
 mod renaming;
@@ -15,6 +16,7 @@ use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
 use nico_api::names::MachineName;
 use nico_api::{Machine, labels, operator};
+use nico_runtime::context::Context;
 use nico_runtime::events::Events;
 use nico_ssh::{Access, ConnectError, Deadlines, Session};
 use nico_terminal::text::printable;
@@ -65,6 +67,17 @@ impl Fleet {
         })
     }
 
+    /// Creates a `Fleet` for the machines of `namespace`, for use in the operator.
+    pub fn of_operator(context: &Context, namespace: &str) -> Self {
+        Self {
+            access: Access::new(context.client.clone(), &context.namespace, false),
+            events: context.events.clone(),
+            namespace: namespace.to_owned(),
+            user: None,
+            client: context.client.clone(),
+        }
+    }
+
     /// Names `user` in the Events of [`Self::accept`] and [`Self::blink`].
     pub fn on_behalf_of(mut self, user: &str) -> Self {
         self.user = Some(user.to_owned());
@@ -109,10 +122,11 @@ impl Fleet {
     }
 
     /// Accepts a pending machine, so that clusters can select it. If `name` renames the machine, a new Machine is
-    /// created and the pending one is deleted. An interrupted rename can be completed by repeating the call.
+    /// created and the pending one is deleted. An interrupted rename can be completed by repeating the call. If `name`
+    /// is the same machine before it booted from the network again, that Machine gets the new address and host key.
     ///
     /// # Errors
-    /// If the machine is not pending, the name is taken, or the fields to change are managed from Git.
+    /// If the machine is not pending or is still booting, the name is taken, or the fields to change are managed from Git.
     pub async fn accept(
         &self,
         pending: &str,
@@ -126,7 +140,14 @@ impl Fleet {
                 "Machine {pending} is already accepted"
             )));
         }
-        let accepted = if name.is_none_or(|name| name.as_str() == pending) {
+        if machine.is_booting() {
+            return Err(Error::Refused(format!(
+                "cannot accept {pending}: its installer has not responded yet; `nico machines` shows its state"
+            )));
+        }
+        let accepted = if let Some(earlier) = self.earlier_boot(&machine, name).await? {
+            self.take_over(&machine, &earlier, changes).await?
+        } else if name.is_none_or(|name| name.as_str() == pending) {
             let accept = |machine: &mut Machine| *machine = Self::accepted(machine, None, changes);
             edits::edit_unless_managed_from_git(&api, pending, "/f:spec/f:maintenance", accept)
                 .await?

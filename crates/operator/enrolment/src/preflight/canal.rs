@@ -28,7 +28,7 @@ pub(super) async fn check(fleet: &Fleet, flake: &Path, members: &[Machine]) -> O
         return None;
     }
     let bypassed = async |machine: &Machine| {
-        let address: IpAddr = machine.spec.address()?.parse().ok()?;
+        let address: IpAddr = machine.address()?.parse().ok()?;
         let family = if address.is_ipv4() { 4 } else { 6 };
         let script = format!(
             "PATH=$PATH:/run/current-system/sw/bin:/usr/sbin:/sbin\n\

@@ -71,7 +71,7 @@ impl<'a> ControlPlane<'a> {
         };
         let addresses = machines
             .iter()
-            .filter_map(|it| Some((it.spec.address()?, it.name_any())));
+            .filter_map(|it| Some((it.address()?, it.name_any())));
         Self {
             fleet,
             hosts: Hosts::new(hosts, addresses.chain(endpoints(false))).beside(endpoints(true)),

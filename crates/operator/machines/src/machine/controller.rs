@@ -180,7 +180,9 @@ async fn reconcile(
         Ok(machine) => machine,
         Err(invalid) => return controller.report_unreadable(&guarded, &invalid.error).await,
     };
-    if machine.metadata.deletion_timestamp.is_some() {
+    // Until network boot has found the installer and pinned its key, the address is only that of the firmware.
+    let is_unconfirmed = machine.is_booting() && machine.spec.ssh_host_keys.is_empty();
+    if machine.metadata.deletion_timestamp.is_some() || is_unconfirmed {
         return Ok(Action::await_change());
     }
     match controller.probe_tasks.state(&guarded) {

@@ -80,7 +80,7 @@ impl Host {
         let (spec, status, facts) = (&machine.spec, machine.status.as_ref(), machine.facts());
         let jumps = spec.proxy_jump.iter();
         let hops = jumps.map(|jump| (jump.hostname.as_str(), jump.port()));
-        let hops = hops.chain([(spec.address().unwrap_or_default(), spec.port())]);
+        let hops = hops.chain([(machine.address().unwrap_or_default(), spec.port())]);
         let standing = match machine.duplicate() {
             Some(_) => Standing::Duplicate,
             None if machine.is_identified() => Standing::Unique,

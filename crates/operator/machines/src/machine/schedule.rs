@@ -45,6 +45,7 @@ struct Cause {
     reconcile_at: Option<String>,
     reset_host_key: Option<String>,
     maintenance: Option<String>,
+    moved: Option<String>,
     needs_cleanup: bool,
 }
 
@@ -132,6 +133,7 @@ impl Cause {
             reconcile_at: annotation(labels::RECONCILE_AT),
             reset_host_key: annotation(labels::RESET_HOST_KEY),
             maintenance: annotation(labels::MAINTENANCE),
+            moved: annotation(labels::MOVED),
             needs_cleanup: condition::is_true(conditions.unwrap_or_default(), NEEDS_CLEANUP),
         }
     }

@@ -9,7 +9,7 @@ use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Redirect, Response};
 use kube::{Api, ResourceExt};
 use nico_api::names::MachineName;
-use nico_api::{GitSync, KubernetesCluster, git_sync};
+use nico_api::{GitSync, KubernetesCluster, git_sync, netboot};
 use nico_clusters::plan::rollback::{self, Proposal};
 use nico_clusters::report::text::short;
 use nico_enrolment::edits::{self, Editable, edit};
@@ -27,6 +27,8 @@ use crate::audit::TARGET;
 
 /// The reporting controller of the Events that the web UI publishes.
 const REPORTER: &str = "nico-page";
+
+const INVITATION_SECONDS: u32 = 3600;
 
 /// Makes `ssh` fail before it connects. Adding a host would otherwise fall back on the SSH keys of the user who
 /// runs the server, which a web session must not be able to use.
@@ -86,7 +88,11 @@ pub(super) async fn on_cluster(
 }
 
 pub(super) async fn on_add(form: Submission) -> Response {
-    let result = form.add().await;
+    let result = match form.fields.field("action") {
+        "invite" => form.invite(INVITATION_SECONDS).await,
+        "end-invitation" => form.invite(0).await,
+        _ => form.add().await,
+    };
     form.answer("/ui/add", &[], result).await
 }
 
@@ -257,6 +263,26 @@ impl Submission {
             }
         });
         Ok(redirect("/ui/machines"))
+    }
+
+    async fn invite(&self, seconds: u32) -> Result<Response, RequestError> {
+        let (namespace, services) = (
+            self.fields.field("namespace"),
+            self.ui.snapshot().await.netboot,
+        );
+        services
+            .get(namespace, netboot::NAME)
+            .ok_or(RequestError::NotFound)?;
+        let fleet = open_fleet(&self.ui, &self.session, namespace).await?;
+        let until = fleet.invite(seconds).await?.invited_until;
+        self.ui
+            .catch_up(|cache| {
+                cache
+                    .netboot_services()
+                    .any(|it| it.1.invited_until == until)
+            })
+            .await;
+        Ok(redirect("/ui/add"))
     }
 
     async fn add(&self) -> Result<Response, RequestError> {

@@ -75,7 +75,6 @@ impl Access {
     /// [`AccessError`], naming the field, Secret or key that is wrong.
     pub async fn target(&self, machine: &Machine) -> Result<Target, AccessError> {
         let address = machine
-            .spec
             .address()
             .ok_or_else(|| AccessError::NoAddress {
                 machine: identity(machine),

@@ -26,7 +26,7 @@ pub(super) fn machine_of<'a>(
             .iter()
             .filter(|(_, view)| !id_of(view).is_some_and(is_listed));
         unidentified.find(|(name, view)| {
-            let address = view.machine.and_then(|machine| machine.spec.address());
+            let address = view.machine.and_then(|machine| machine.address());
             let of_node = view.node.into_iter().flat_map(names_of_node);
             // Without a Node, only the host knows the name that it gives its member.
             let nodeless = view.machine.filter(|_| view.is_nodeless);

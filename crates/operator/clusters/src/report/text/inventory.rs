@@ -39,6 +39,9 @@ pub fn of_inventory(report: &Inventory, with_namespaces: bool, width: usize) -> 
     };
     lines.extend(unread(&report.unread, width));
     lines.extend(operator(report.operator.as_deref(), width));
+    for problem in &report.netboot {
+        lines.extend(operator(Some(&format!("network boot: {problem}")), width));
+    }
     lines.extend(api(report.api.as_deref(), width));
     lines
 }

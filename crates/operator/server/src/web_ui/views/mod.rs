@@ -10,6 +10,7 @@ mod hardware;
 mod history;
 mod machine;
 mod machines;
+mod netboot;
 mod overview;
 mod packages;
 mod pending;

@@ -3,6 +3,7 @@
 use kube::ResourceExt;
 use maud::{Markup, html};
 use nico_api::Machine;
+use nico_clusters::report::text::sentence;
 use nico_enrolment::acceptance::{self, Acceptance, CONTROL_PLANE, WORKER};
 
 use super::super::accept::row;
@@ -22,6 +23,7 @@ impl Reports<'_> {
         };
         let rest = html! { @if pending.len() > shown.len() { small { (pending.len() - shown.len()) " more are shown once these are accepted." } } };
         html! {
+            div.stack { (self.booting()) }
             div.stack id="pending" {
                 @if !pending.is_empty() && self.session.is_admin() { (card("Waiting to be accepted", &rest, &self.session.form("/ui/accept", &fields))) }
             }
@@ -50,18 +52,24 @@ impl Reports<'_> {
         let (machine, id) = (&suggestion.machine, row(&suggestion.machine));
         let (namespace, name) = (machine.namespace().unwrap_or_default(), machine.name_any());
         let entry = self.entry(&namespace, &name);
-        let serial = machine.fact("system.serial").and_then(|it| it.as_str());
+        let boot = machine.boot().unwrap_or_default();
+        let serial = machine.facts().serial().or(boot.serial.as_deref());
+        // The first reason says that the machine is pending.
+        let likenesses = entry.into_iter().flat_map(|it| it.reasons.iter().skip(1));
         let entered = |field| self.draft.get(field, &id);
         let new_name = entered("name").unwrap_or(if suggestion.needs_name() { "" } else { &name });
         let role = entered("role").or(suggestion.role()).unwrap_or_default();
         html! {
             tr id=(id) {
                 td {
-                    (link("machines", &namespace, &name)) " " code { (Text(machine.spec.address().unwrap_or_default())) }
+                    @if !boot.words.is_empty() { mark title="The words on its screen" { (Text(&boot.words)) } " " }
+                    (link("machines", &namespace, &name)) " " code { (Text(machine.address().unwrap_or_default())) }
                     p { small {
+                        @if let Some(product) = &boot.product { (Text(product)) ", " }
                         @if let Some(entry) = entry { (Text(&entry.hardware)) }
                         @if let Some(serial) = serial { ", serial " (Text(serial)) }
                     } }
+                    @for likeness in likenesses { p { small { (Text(&sentence(likeness))) } } }
                 }
                 td { div.fields {
                     label { "Name" input name={ "name:" (id) } value=(Text(new_name)) placeholder="automatic" autocapitalize="none"; }

@@ -1,6 +1,7 @@
 //! The steps from an empty server to the first cluster.
 
 use maud::{Markup, html};
+use nico_api::Machine;
 use nico_api::machine::OperatingSystem;
 use nico_terminal::tree::Tone;
 
@@ -10,7 +11,7 @@ use super::cluster::more;
 use super::{MAX_SECTION_ROWS, Reports};
 
 const STEPS: [(&str, &str); 4] = [
-    ("Add machines", "Any host with SSH"),
+    ("Add machines", "By network boot or SSH"),
     ("Name and accept them", "Choose their roles"),
     ("Create the repository", "A flake for these machines"),
     ("Push", "NICO creates the cluster"),
@@ -21,7 +22,7 @@ impl Reports<'_> {
     fn step_of_setup(&self) -> usize {
         let machines = &self.inventory.machines;
         match machines.iter().any(|it| it.pending) {
-            _ if machines.is_empty() => 0,
+            _ if self.snapshot.machines.iter().all(Machine::is_booting) => 0,
             true => 1,
             false if self.status.syncs.is_empty() => 2,
             false => 3,
@@ -91,7 +92,10 @@ impl Reports<'_> {
         View {
             section: Some(Section::Machines),
             subtitle: html! { "A new machine is pending: no cluster uses it until you accept it." },
-            ..View::new("Add a machine", self.ways_to_add())
+            ..View::new(
+                "Add a machine",
+                html! { (self.ways_to_add()) (self.pending()) },
+            )
         }
     }
 
@@ -109,9 +113,10 @@ impl Reports<'_> {
             (self.session.form("/ui/add", &fields))
         } };
         html! {
+            (self.invitation())
             div.cards {
-                (card("From a terminal", &html! {}, &terminal))
-                @if self.session.is_admin() { (card("From here", &html! {}, &browser)) }
+                (card("Over SSH, from a terminal", &html! {}, &terminal))
+                @if self.session.is_admin() { (card("Over SSH, from here", &html! {}, &browser)) }
             }
         }
     }
