@@ -110,7 +110,7 @@ impl Step {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn six_commands_create_a_cluster_and_pushes_change_and_extend_it() -> Result<()> {
-    let [server, invite, pending, accept, init, push, watch] = steps("2.", "7.")?;
+    let [server, invite, pending, add, accept, init, push, watch] = steps("2.", "7.")?;
     if skipped_without(&[browser::PROGRAMS, PROGRAMS].concat()) {
         return Ok(());
     }
@@ -141,13 +141,15 @@ async fn six_commands_create_a_cluster_and_pushes_change_and_extend_it() -> Resu
         &laptop,
         &format!("{} || [ $? = 3 ]", pending.command),
     )?)?;
+    // The machines are known by now, so the alternative adds none.
+    add.run(&laptop)?;
     laptop.expect("init clusters", 1, "has not been accepted yet")?;
     // The web UI works without scripts, and by the keyboard alone.
     let browser = Browser::log_in(sandbox, &link, false).await?;
     browser.photograph("home")?;
     let last = booted.iter().find(|it| it.address() == Some("10.0.0.22"));
     let row = format!("default/{}", last.context("no fifth machine")?.name_any());
-    browser.fill(&format!("name:{row}"), "w-02").await?;
+    browser.fill(&format!(r#""name:{row}""#), "w-02").await?;
     let button = format!(r#"[value="accept:{row}"]"#);
     browser.tab_to(&button).await?;
     browser.press(ENTER)?;

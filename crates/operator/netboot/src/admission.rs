@@ -60,6 +60,10 @@ impl Known {
         }
     }
 
+    pub(crate) fn is_lost(&self) -> bool {
+        self.awaits_contact || self.is_unreachable
+    }
+
     pub(crate) fn has_booted_with(&self, mac: Mac) -> bool {
         self.boot.as_ref().is_some_and(|it| it.0 == mac)
     }

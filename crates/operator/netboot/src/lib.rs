@@ -86,9 +86,14 @@ impl Netboot {
     /// If the interface or a given file does not exist, or a port cannot be opened.
     pub fn open(settings: Settings) -> Result<Self, Error> {
         let interface = Interface::find(&settings.interface)?;
+        let files = Arc::new(Files::new(&settings)?);
+        let sockets = Sockets::open(&interface, settings.port)?;
+        if let Some(problem) = &sockets.problem {
+            tracing::warn!("{problem}");
+        }
         Ok(Self {
-            files: Arc::new(Files::new(&settings)?),
-            sockets: Sockets::open(&interface, settings.port)?,
+            files,
+            sockets,
             interface,
             settings,
         })

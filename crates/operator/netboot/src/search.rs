@@ -68,8 +68,9 @@ impl Searches {
             }
             search.candidates.retain(|it| now < it.1 + PERSISTENCE);
             attempts.extend(search.candidates.iter().map(|it| (machine.clone(), it.0)));
-            let is_lost = machine.awaits_contact || machine.is_unreachable;
-            search.lost = is_lost.then(|| search.lost.unwrap_or((now, FIRST_SCAN)));
+            search.lost = machine
+                .is_lost()
+                .then(|| search.lost.unwrap_or((now, FIRST_SCAN)));
             if let Some((since, delay)) = &mut search.lost
                 && *delay < PERSISTENCE
                 && now >= *since + *delay
@@ -81,6 +82,16 @@ impl Searches {
         }
         (attempts, is_scan_due)
     }
+}
+
+/// Whether a host's output of `ip address` shows the new address in place of the old one. A virtual IP, which is alone
+/// in its subnet, belongs to the host only for now.
+pub(crate) fn has_moved(addresses: &str, old: &str, new: &str) -> bool {
+    let mut held = addresses
+        .split_whitespace()
+        .filter_map(|it| it.split_once('/'));
+    held.clone().all(|it| it.0 != old)
+        && held.any(|(address, prefix)| address == new && prefix != "32")
 }
 
 #[cfg(test)]
@@ -119,6 +130,28 @@ mod tests {
         assert!(tried(&mut searches, &machine, 0).is_empty());
         (2..=200).for_each(|it| searches.hint(&machine, address(it), at(0)));
         assert_eq!(tried(&mut searches, &machine, 0), [200, 199, 198, 197]);
+    }
+
+    #[test]
+    fn a_virtual_ip_or_a_second_address_is_no_move() {
+        for (addresses, expected) in [
+            (
+                "2: eth0 inet 10.0.0.12/24 brd 10.0.0.255 scope global dynamic eth0",
+                true,
+            ),
+            (
+                "2: eth0 inet 10.0.0.13/24\n2: eth0 inet 10.0.0.12/32",
+                false,
+            ),
+            ("2: eth0 inet 10.0.0.1/24\n2: eth0 inet 10.0.0.12/24", false),
+            ("", false),
+        ] {
+            assert_eq!(
+                has_moved(addresses, "10.0.0.1", "10.0.0.12"),
+                expected,
+                "{addresses}"
+            );
+        }
     }
 
     #[test]

@@ -85,10 +85,10 @@ impl State {
         Some(decision)
     }
 
-    /// Records that the machine with this MAC address may have an IP address.
-    pub(crate) fn hint(&mut self, mac: Mac, address: Ipv4Addr) {
+    /// Records that the machine with this MAC address may have an IP address, if it meets a condition.
+    pub(crate) fn hint(&mut self, mac: Mac, address: Ipv4Addr, holds: fn(&Known) -> bool) {
         let machines = self.machines.iter().flat_map(HashMap::values);
-        for machine in machines.filter(|it| it.has_booted_with(mac)) {
+        for machine in machines.filter(|it| it.has_booted_with(mac) && holds(it)) {
             self.searches.hint(machine, address, Timestamp::now());
         }
     }

@@ -1,6 +1,7 @@
 //! Real firmware in QEMU boots a Debian kernel with NICO's archive, beside a real dnsmasq.
 
 use std::fs;
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::PathBuf;
 use std::time::Instant;
 
@@ -153,6 +154,37 @@ async fn appears(laptop: &Laptop, machines: &Api<Machine>, firmware: Firmware) -
         .map(drop)
 }
 
+fn a_disk_is_written_only_if_it_is_free_and_confirmed(laptop: &Laptop) -> Result<()> {
+    let old = vec![1; 4 << 20];
+    fs::write(laptop.path("medium"), &old)?;
+    let disk = shell(laptop, "PATH=$PATH:/usr/sbin losetup --find --show medium")?;
+    let (disk, exclusive) = (disk.trim(), rustix::fs::OFlags::EXCL.bits().cast_signed());
+    // The device is detached when this file is closed.
+    let _attached = fs::File::open(disk)?;
+    shell(
+        laptop,
+        &format!("PATH=$PATH:/usr/sbin losetup --detach {disk}"),
+    )?;
+    let write = format!("server stick {disk} --image ipxe.usb");
+    // A mount claims a disk in the same way.
+    let claim = fs::File::options()
+        .read(true)
+        .custom_flags(exclusive)
+        .open(disk)?;
+    laptop.expect(&format!("{write} --yes"), 1, "it is in use")?;
+    drop(claim);
+    let image = fs::read(laptop.path("stick.img"))?;
+    for (answer, code, content) in [("n", 1, &old), ("y", 0, &image)] {
+        let (ended, shown) = laptop.on_terminal(&format!("nico {write}"), "[y/N]", &[answer])?;
+        ensure!(
+            ended == Some(code) && shown.contains("Erase everything on /dev/loop"),
+            "{shown}"
+        );
+        ensure!(fs::read(laptop.path("medium"))?.starts_with(content));
+    }
+    Ok(())
+}
+
 /// The router also answers IPv6, for which iPXE would otherwise wait.
 async fn dual_stack_router(laptop: &Laptop, settings: &str) -> Result<Process> {
     let address = laptop
@@ -196,6 +228,7 @@ async fn real_firmware_boots_from_a_stick_and_from_the_users_dnsmasq() -> Result
     let write = "server stick stick.img --image ipxe.usb";
     laptop.expect(write, 0, "Wrote stick.img")?;
     laptop.expect(write, 1, "cannot ask for confirmation")?;
+    a_disk_is_written_only_if_it_is_free_and_confirmed(&laptop)?;
     appears(&laptop, &machines, Firmware::Stick).await?;
     laptop.nico("machines invite")?;
     for firmware in [Firmware::UefiPxe, Firmware::UefiHttp] {

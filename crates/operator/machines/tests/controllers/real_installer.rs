@@ -230,7 +230,8 @@ async fn the_real_nixos_anywhere_builds_on_a_machine_of_another_architecture() {
     let Some(mut lab) = Lab::start_with(become_installer).await else {
         return;
     };
-    // Nix builds in the store on the new disk only with its sandbox.
+    // Nix builds in the store on the new disk only with its sandbox, which needs a /proc without covered parts.
+    lab.on_host("mkdir /run/proc && mount -t proc proc /run/proc");
     lab.on_host("printf 'extra-platforms = riscv64-linux\\nsandbox-paths = /bin /usr /lib /lib64\\n' >>/etc/nix/nix.conf");
     let _operator = operator(
         &lab,

@@ -20,7 +20,7 @@ use crate::words;
 const REPETITION: SignedDuration = SignedDuration::from_secs(10);
 
 /// Returns the words for the machine's screen. Each boot replaces the pending Machine of the previous one, and gets
-/// other words, so that nobody can take the place of a machine whose screen a person has seen.
+/// other words, so a host that only claims the MAC address does not match the screen.
 pub(crate) async fn enrol(
     shared: &Shared,
     report: &Report,

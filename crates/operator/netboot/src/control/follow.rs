@@ -1,9 +1,10 @@
 //! Finds the machines that have booted from the network: their installer at first, and later any new address.
 
+use std::collections::HashMap;
 use std::net::Ipv4Addr;
+use std::sync::Arc;
 use std::time::Duration;
 
-use futures::{StreamExt, stream};
 use jiff::{SignedDuration, Timestamp};
 use kube::Api;
 use kube::api::{Patch, PatchParams};
@@ -14,10 +15,13 @@ use nico_runtime::causes::chain;
 use nico_ssh::{Access, ConnectError, Deadlines, HostKeys, Target, connect};
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
+use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
+use tokio_util::task::AbortOnDropHandle;
 
 use super::enrol;
 use crate::admission::Known;
+use crate::search;
 use crate::state::Shared;
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -34,40 +38,51 @@ const DEADLINES: Deadlines = Deadlines {
     total: Duration::from_secs(30),
 };
 
+const LIST_ADDRESSES: &str = "ip -4 -o address show";
+
 /// Prints the two places in which an installer has its words.
 const IDENTIFY: &str = "cat /proc/cmdline /proc/sys/kernel/hostname";
 
-pub(crate) async fn run(shared: &Shared) {
+/// Runs each attempt by itself, so that a host that hangs delays no other.
+pub(crate) async fn run(shared: &Arc<Shared>) {
     let access = Access::new(
         shared.context.client.clone(),
         &shared.context.namespace,
         false,
     );
+    let turns = Arc::new(Semaphore::new(MAX_ATTEMPTS_AT_ONCE));
+    let mut running: HashMap<(String, Ipv4Addr), AbortOnDropHandle<()>> = HashMap::new();
     let (mut last_scan, mut is_scan_due) = (Timestamp::UNIX_EPOCH, false);
     loop {
         sleep(INTERVAL).await;
+        running.retain(|_, task| !task.is_finished());
         let now = Timestamp::now();
         let (attempts, expired) = {
             let state = &mut *shared.state();
-            let machines = state.machines.iter().flat_map(|it| it.values());
+            let machines = state.machines.iter().flat_map(HashMap::values);
             let (attempts, needs_scan) = state.searches.next(machines.clone(), now);
             is_scan_due |= needs_scan;
             let expired = machines.filter(|it| it.awaits_contact && now > it.created + EXPIRY);
             (attempts, Vec::from_iter(expired.cloned()))
         };
+        for (machine, address) in attempts {
+            running
+                .entry((machine.uid.clone(), address))
+                .or_insert_with(|| {
+                    let (shared, access, turns) = (shared.clone(), access.clone(), turns.clone());
+                    AbortOnDropHandle::new(tokio::spawn(async move {
+                        let _turn = turns.acquire().await;
+                        attempt(&shared, &access, machine, address).await;
+                    }))
+                });
+        }
         for machine in expired {
             enrol::delete_pending(shared, &machine).await.ok();
         }
-        let attempts = stream::iter(attempts);
-        attempts
-            .for_each_concurrent(MAX_ATTEMPTS_AT_ONCE, |(machine, address)| {
-                attempt(shared, &access, machine, address)
-            })
-            .await;
         if is_scan_due && now > last_scan + SCAN_INTERVAL {
             (last_scan, is_scan_due) = (now, false);
             for (mac, address) in shared.interface.scan().await {
-                shared.state().hint(mac, address);
+                shared.state().hint(mac, address, Known::is_lost);
             }
         }
     }
@@ -165,7 +180,19 @@ async fn relocation(
     if current.host_keys == HostKeys::FirstUse || current.address == candidate.address {
         return Ok(None);
     }
-    connect(candidate, &DEADLINES).await?.close().await;
+    let session = connect(candidate, &DEADLINES).await?;
+    let addresses = session
+        .run(LIST_ADDRESSES, b"", DEADLINES.total)
+        .await?
+        .stdout;
+    session.close().await;
+    if !search::has_moved(
+        &String::from_utf8_lossy(&addresses),
+        &current.address,
+        &candidate.address,
+    ) {
+        return Ok(None);
+    }
     if let Ok(session) = connect(current, &DEADLINES).await {
         session.close().await;
         return Ok(None);

@@ -49,7 +49,7 @@ async fn answer(shared: &Shared, socket: &UdpSocket, kind: MessageType) {
             .address
             .filter(|it| shared.interface.is_neighbor(*it))
         {
-            shared.state().hint(request.mac, address);
+            shared.state().hint(request.mac, address, |_| true);
         }
         if request.kind == kind
             && let Some(reply) = reply(shared, &request)
