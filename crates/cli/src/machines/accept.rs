@@ -15,10 +15,11 @@ use crate::output::Screen;
 
 /// Accept pending machines so that clusters can select them.
 ///
-/// Machines can be given by name, by address, or by the two words on their screen. With --all, those that are named after their address become
-/// cp-01, w-01 and so on, and the others keep their host names. Before the first cluster exists, --all also gives
-/// every machine a role for `nico init`. Unless you choose the control plane nodes, they are the machines with
-/// names such as cp-01 or master1, or else the three lowest addresses, or the lowest one of fewer than three.
+/// Machines can be given by name, by address, or by the two words on their screen. With --all, those that are named
+/// after their address become cp-01, w-01 and so on, and the others keep their host names. Before the first cluster
+/// exists, --all also gives every machine a role for `nico init`. Unless you choose the control plane nodes, they are
+/// the machines with names such as cp-01 or master1, or else the three lowest addresses, or the lowest one of fewer
+/// than three.
 #[derive(Args)]
 pub(super) struct Accept {
     /// Name, address or words of a pending Machine.

@@ -51,7 +51,8 @@ pub(super) async fn run(arguments: &Invite) -> anyhow::Result<()> {
         .unwrap_or_default()
         .to_zoned(TimeZone::system());
     Screen::new().say(&format!(
-        "Unknown machines can boot from the network until {}.\nStart them now, and follow them with `nico machines --watch`.",
+        "Unknown machines can boot from the network until {}.\nStart them now, and follow them with `nico machines \
+         --watch`.",
         until.strftime("%a %H:%M")
     ))?;
     for problem in service.problems {

@@ -93,6 +93,7 @@ fn fingerprint(guard: &GuardedMachine) -> u64 {
             .map_or(&[][..], |status| &status.conditions);
         claimant_uid(machine).hash(&mut hasher);
         machine.is_discoverable().hash(&mut hasher);
+        machine.moved_to().hash(&mut hasher);
         machine.is_in_maintenance().hash(&mut hasher);
         machine.has_configuration().hash(&mut hasher);
         condition::is_true(conditions, NEEDS_CLEANUP).hash(&mut hasher);

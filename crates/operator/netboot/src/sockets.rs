@@ -39,7 +39,8 @@ impl Sockets {
         let open = |address: SocketAddrV4, advice| {
             udp(interface, address).map_err(explain("udp", address.port(), advice))
         };
-        let shared = "give that DHCP server the settings that --print-dnsmasq prints, or let it share the port (dnsmasq: `bind-interfaces`)";
+        let shared = "give that DHCP server the settings that --print-dnsmasq prints, or let it share the port \
+            (dnsmasq: `bind-interfaces`)";
         let (dhcp, problem) = match open(DHCP_SERVERS, shared) {
             Err(error @ Error::PortInUse { .. }) => {
                 (None, Some(format!("NICO makes no boot offers: {error}")))

@@ -25,8 +25,9 @@ pub(crate) struct Shared {
     pub(crate) interface: Interface,
     pub(crate) port: u16,
     pub(crate) files: Arc<Files>,
-    /// Held while a Machine is enrolled, so that the limit is exact.
-    pub(crate) enrolling: tokio::sync::Mutex<()>,
+    /// Held during the API requests for a client, so that the limit of pending Machines is exact, and a crowd of clients
+    /// needs only one connection to the API.
+    pub(crate) api_turn: tokio::sync::Mutex<()>,
     state: Mutex<State>,
 }
 
@@ -56,7 +57,7 @@ impl Shared {
             interface,
             port: settings.port,
             files,
-            enrolling: tokio::sync::Mutex::default(),
+            api_turn: tokio::sync::Mutex::default(),
             state: Mutex::default(),
         }
     }

@@ -96,12 +96,18 @@ impl Traffic {
             firewall.command(interface, port)
         );
         let silence = self.silent_since.filter(|it| now >= *it + SILENCE).map(|_| {
-            format!("no DHCP request has arrived on {interface} since the invitation; if a machine has tried to boot, connect it to the same network, and {open}")
+            format!("no DHCP request has arrived on {interface} since the invitation; if a machine has tried to \
+                boot, connect it to the same network, and {open}")
         });
         let offer = self
             .open_offer
             .filter(|it| (it.1 + SILENCE..it.1 + MEMORY).contains(&now));
-        let offer = offer.map(|(mac, _)| format!("{mac} got a boot offer, but has not started iPXE; disable its Secure Boot, and {open}"));
+        let offer = offer.map(|(mac, _)| {
+            format!(
+                "{mac} got a boot offer, but has not started iPXE; disable its \
+            Secure Boot, and {open}"
+            )
+        });
         let recent = self.incidents.iter().filter(|it| now < it.1 + MEMORY);
         (silence.into_iter().chain(offer))
             .chain(recent.filter_map(|it| it.0.describe()))
@@ -121,19 +127,23 @@ impl Incident {
                 },
             ) => return None,
             Self::Refused(Refusal::Installed { name, .. }) => format!(
-                "{name} has asked to boot from the network, but is installed; if it has a new disk, run `nico machines remove {name}`, and start it again"
+                "{name} has asked to boot from the network, but is installed; if it has a new disk, run `nico \
+                 machines remove {name}`, and start it again"
             ),
             Self::Refused(Refusal::TooManyPending) => format!(
-                "{MAX_PENDING} machines are pending, so no further one may boot; accept or remove some; those that never respond are removed after an hour"
+                "{MAX_PENDING} machines are pending, so no further one may boot; accept or remove some; those that \
+                 never respond are removed after an hour"
             ),
             Self::Unsupported(mac, firmware) => format!(
-                "{mac} has an unsupported firmware (architecture type {firmware}); boot it from a NixOS installer, and run `nico machines add`"
+                "{mac} has an unsupported firmware (architecture type {firmware}); boot it from a NixOS installer, \
+                 and run `nico machines add`"
             ),
             Self::NoLoader(name) => format!(
                 "a machine needs {name}, which the directory of --ipxe lacks; add the file, and restart the server"
             ),
             Self::OtherServer(address) => format!(
-                "{address} also answers boot requests, so machines may boot from it; turn off its network boot, or give it the settings that --print-dnsmasq prints"
+                "{address} also answers boot requests, so machines may boot from it; turn off its network boot, or \
+                 give it the settings that --print-dnsmasq prints"
             ),
         })
     }

@@ -9,7 +9,8 @@ use super::*;
 use crate::browser::{self, Browser};
 use crate::first_cluster::shell;
 
-const NEW_HOST_KEY: &str = "cd /etc/ssh && rm ssh_host_ed25519_key && ssh-keygen -qt ed25519 -N '' -f ssh_host_ed25519_key && systemctl restart sshd";
+const NEW_HOST_KEY: &str = "cd /etc/ssh && rm ssh_host_ed25519_key && ssh-keygen -qt ed25519 -N '' -f \
+    ssh_host_ed25519_key && systemctl restart sshd";
 
 fn gets_no_offer(laptop: &Laptop, name: &str) -> Result<()> {
     let said = on(laptop, name, "! nico sandbox firmware --attempts 3")?;

@@ -62,7 +62,8 @@ pub(super) fn likenesses<'a>(
             Some(format!("same serial number as {name}, new disk; {replace}"))
         } else if is_gone && has_same_disk {
             Some(format!(
-                "same disk as {name}, new mainboard or network card; to keep its system, boot from that disk and correct the address of {name}; {replace}"
+                "same disk as {name}, new mainboard or network card; to keep its system, boot from that disk and \
+                 correct the address of {name}; {replace}"
             ))
         } else if boot.uuid.is_some() && other_boot.is_some_and(|it| it.uuid == boot.uuid) {
             Some(format!(

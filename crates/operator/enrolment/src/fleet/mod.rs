@@ -126,7 +126,8 @@ impl Fleet {
     /// is the same machine before it booted from the network again, that Machine gets the new address and host key.
     ///
     /// # Errors
-    /// If the machine is not pending or is still booting, the name is taken, or the fields to change are managed from Git.
+    /// If the machine is not pending or is still booting, the name is taken, or the fields to change are managed
+    /// from Git.
     pub async fn accept(
         &self,
         pending: &str,

@@ -238,8 +238,16 @@ async fn flake_of_derivations(payload: &Payload<'_>, host: &Host<'_>) -> Result<
         source,
     })?;
     let flake = format!(
-        "{{\n  outputs = _: {{\n    nixosConfigurations.target.config = {{\n      \
-         system.build.toplevel = {};\n      system.build.diskoScript = {};\n      nix.settings = {};\n    }};\n  }};\n}}\n",
+        "{{
+  outputs = _: {{
+    nixosConfigurations.target.config = {{
+      system.build.toplevel = {};
+      system.build.diskoScript = {};
+      nix.settings = {};
+    }};
+  }};
+}}
+",
         nix_derivation(payload.system),
         nix_derivation(payload.disko_script),
         payload.layout.nix_settings(),

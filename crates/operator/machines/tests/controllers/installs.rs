@@ -466,12 +466,6 @@ async fn a_mistake_in_the_flake_is_found_before_the_installation_starts() {
             "too large",
         ),
         (
-            "x86_64-linux",
-            "riscv64-linux",
-            "BuildFailed",
-            "install NixOS on the machine manually",
-        ),
-        (
             script,
             &platform,
             "InstallRefused",

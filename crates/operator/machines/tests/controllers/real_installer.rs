@@ -222,6 +222,7 @@ async fn the_real_nixos_anywhere_installs_a_machine_once() {
     assert_eq!(installations.lines().count(), 1, "{installations}");
 }
 
+/// `nixos-anywhere` needs a newer Nix than Debian 12's for this.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_real_nixos_anywhere_builds_on_a_machine_of_another_architecture() {
     if is_skipped() {

@@ -27,7 +27,7 @@ pub(crate) async fn enrol(
     address: Ipv4Addr,
     has_token: bool,
 ) -> Result<Result<String, Refusal>, Error> {
-    let _alone = shared.enrolling.lock().await;
+    let _alone = shared.api_turn.lock().await;
     let mut boot = report.boot.clone();
     let (earlier, name) = {
         let mut state = shared.state();
@@ -120,6 +120,7 @@ pub(crate) async fn delete_pending(shared: &Shared, known: &Known) -> Result<(),
 }
 
 pub(crate) async fn public_key(shared: &Shared) -> Result<String, Error> {
+    let _alone = shared.api_turn.lock().await;
     fleet(shared).public_key().await
 }
 
@@ -131,6 +132,7 @@ pub(crate) async fn valid_token(
     let Some(presented) = presented else {
         return Ok(None);
     };
+    let _alone = shared.api_turn.lock().await;
     let secret = shared.api::<Secret>().get_opt(netboot::NAME).await?;
     let token = secret.and_then(|it| String::from_utf8(it.data?.remove(netboot::TOKEN)?.0).ok());
     // The time that a comparison of hashes takes says nothing about the token.

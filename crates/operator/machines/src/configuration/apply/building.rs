@@ -41,14 +41,12 @@ impl Run<'_> {
             false => None,
         };
         let (derivation, is_on_host) = (evaluated.derivation, local.is_none());
+        let nix = &self.reconciler.nix;
         let (system, disko_script) = match local {
             Some(local) => local,
             None if has_store => (self.build_on_host(&derivation, workspace).await?, None),
             None => (
-                self.reconciler
-                    .nix
-                    .output_of(&derivation, &self.redactor)
-                    .await?,
+                nix.output_of(&derivation, &self.redactor).await?,
                 evaluated.disk_layout,
             ),
         };
@@ -78,13 +76,9 @@ impl Run<'_> {
             let Some(layout) = &evaluated.disk_layout else {
                 return Ok((system, None));
             };
-            Ok((
-                system,
-                Some(
-                    nix.build_disk_layout(layout, &root("disko"), redactor, progress)
-                        .await?,
-                ),
-            ))
+            let root = root("disko");
+            let script = nix.build_disk_layout(layout, &root, redactor, progress);
+            Ok((system, Some(script.await?)))
         }
         .await;
         match built {
