@@ -35,6 +35,10 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<String> {
     let (target, path) = (Target::open(&arguments.target)?, arguments.target.display());
     let fleet = arguments.connection.fleet_for_changes().await?;
     let url = fleet.netboot().await?.url.unwrap_or_default();
+    ensure!(
+        !url.starts_with("http://0.0.0.0:"),
+        "the server's interface has no IPv4 address for the stick to boot from; connect it, and try again"
+    );
     let image = stick::image(arguments.image.clone(), &url, &fleet.stick_token().await?).await?;
     if target.exists() && !arguments.yes {
         let question = match target.disk() {
