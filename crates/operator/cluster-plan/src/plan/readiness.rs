@@ -100,6 +100,10 @@ impl MachineState {
             && self.api_problem().or(self.component_problem()).is_none()
     }
 
+    pub(super) fn is_control_plane(&self) -> bool {
+        self.role == Role::ControlPlane
+    }
+
     /// Whether the last activation has succeeded, and the host needs no credentials to join.
     pub(super) fn runs_configuration(&self) -> bool {
         use ConfigurationState::{Absent, Applied, Behind, New, Removing, Staged, Staging};

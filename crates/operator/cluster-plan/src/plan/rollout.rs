@@ -10,7 +10,7 @@
 //!
 //! - [`input`], [`cluster`]: the state that the planner reads; [`stage`]: the stage of a machine
 //! - [`disruption`]: the single check, with its [`restart_rules`], [`join_rules`] and [`removal_rules`]
-//! - [`blocker`]: the reasons to wait; [`skew`]: joins that wait for an upgrade
+//! - [`blocker`]: the reasons to wait
 //! - [`update`], [`joining`], [`departure`]: the changes; [`permits`]: operations, and changes that are late
 //! - [`join_operations`]: the joins of hosts that need credentials; [`reconfigure`]: new join targets
 //! - [`order`]: whether workers or control plane nodes are updated first; [`turns`]: the next machines
@@ -38,7 +38,6 @@ mod permits;
 mod reconfigure;
 mod removal_rules;
 mod restart_rules;
-mod skew;
 mod stage;
 mod state;
 mod turns;

@@ -10,7 +10,7 @@ use crate::role::Role;
 
 use super::blocker::{Blocker, after};
 use super::input::{Leaving, RolloutInput};
-use super::skew;
+use super::join_rules;
 use super::stage::{self, Stage};
 
 /// A machine that stays in the cluster, with its stage in the rollout.
@@ -195,7 +195,7 @@ impl<'a> ClusterState<'a> {
     /// Whether machines that have yet to join can block `change`. A join that is blocked by version skew
     /// waits for the updates of the other nodes, so blocking those updates would cause a deadlock.
     pub(super) fn waits_for_joins(&self, change: Change) -> bool {
-        change == Change::Reboot || skew::blocker(self).is_none()
+        change == Change::Reboot || join_rules::version_skew(self).is_none()
     }
 
     /// Whether the machine's etcd member is being removed.
@@ -231,7 +231,7 @@ impl<'a> ClusterState<'a> {
         leaving
             .filter(|it| !(it.machine.host.is_nodeless && it.is_being_removed()))
             .map(|it| &it.machine)
-            .filter(|it| it.role == Role::ControlPlane && it.is_registered())
+            .filter(|it| it.is_control_plane() && it.is_registered())
             .filter(|it| it.facts.is_down() && it.machine != machine.machine)
             .collect()
     }

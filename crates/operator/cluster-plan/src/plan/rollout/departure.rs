@@ -14,7 +14,6 @@ use nico_distribution::Distribution;
 use crate::action::NodeRemoval;
 use crate::plan::facts::Truth::No;
 use crate::plan::readiness::MachineState;
-use crate::role::Role;
 
 use super::blocker::Blocker;
 use super::disruption::{self, Disruption, Permit};
@@ -27,7 +26,7 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
     for leaving in input.leaving {
         let machine = &leaving.machine;
         let loses_node =
-            has_node(input, machine) && (machine.role == Role::ControlPlane || !leaving.is_claimed);
+            has_node(input, machine) && (machine.is_control_plane() || !leaving.is_claimed);
         if leaving.is_being_removed() {
             // If a control plane node restarts before the removal stops it, it registers its Node again.
             if loses_node {
@@ -84,9 +83,7 @@ fn leave_etcd(planner: &mut Planner<'_>, machine: &MachineState, permit: Permit)
     let Some(peer) = input.peer_of(machine).filter(|peer| peer.id.is_some()) else {
         return true;
     };
-    let leaves_with_node = input
-        .distribution
-        .is_some_and(Distribution::removes_member_with_node);
+    let leaves_with_node = (input.distribution).is_some_and(Distribution::removes_member_with_node);
     let error = if has_node(input, machine) && leaves_with_node {
         planner.push(machine, Move::DeleteNode(NodeRemoval::Leaving, permit));
         None

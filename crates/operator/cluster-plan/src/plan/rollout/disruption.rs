@@ -13,7 +13,7 @@ use crate::plan::readiness::MachineState;
 use super::blocker::{Blocker, after, names};
 use super::cluster::{ClusterState, RolloutNode};
 use super::input::Leaving;
-use super::{blame, join_rules, outage, removal_rules, restart_rules, skew};
+use super::{blame, join_rules, outage, removal_rules, restart_rules};
 
 /// Proof that a disruption has passed the check. It expires, because the cluster's health may change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,9 +69,7 @@ pub(super) fn check(
     let mut blockers = vec![];
     match disruption {
         Disruption::Join(machine) => {
-            blockers.extend(
-                skew::blocker(cluster).or_else(|| join_rules::first_activation(cluster, machine)),
-            );
+            blockers.extend(join_rules::first_activation(cluster, machine));
             // An earlier attempt may have left the machine running.
             match machine.facts.is_serving() {
                 true => blockers.extend(restart(machine, Change::Join)),

@@ -56,11 +56,9 @@ fn of_change(
     }
     // The health of a worker cannot be checked without the API server, and a rollback could undo its fix.
     // During an outage, its host can still report that it is down. Just afterwards, its Node may only be late.
-    let is_unobservable = machine.role == Role::Worker
-        && machine.configuration == ConfigurationState::Applied
-        && (machine.facts.serves != No || input.is_reachable())
-        && input.uncertainty().is_some();
-    if is_unobservable {
+    let is_applied = machine.configuration == ConfigurationState::Applied;
+    let may_serve = machine.facts.serves != No || input.is_reachable();
+    if machine.role == Role::Worker && is_applied && may_serve && input.uncertainty().is_some() {
         return None;
     }
     // A healthy node may finish its health check after the timeout, because an operator restart can delay

@@ -8,7 +8,8 @@ use crate::plan::baseline;
 use crate::plan::etcd::Peer;
 use crate::plan::facts::Truth::{No, Unknown};
 use crate::plan::health_check::{HealthCheck, Phase, Sample};
-use crate::plan::readiness::{ConfigurationState, MachineState};
+use crate::plan::readiness::ConfigurationState::{Applied, Staged};
+use crate::plan::readiness::MachineState;
 use crate::plan::version::Version;
 
 use super::blocker::Blocker;
@@ -18,27 +19,19 @@ use super::{Move, Planner};
 
 /// The check that follows the activation of a staged system.
 pub(super) fn check_for(input: &RolloutInput<'_>, machine: &MachineState) -> HealthCheck {
-    let kubelet_version = match &machine.configuration {
-        // The kubelet version is checked only for known distributions. In any other, the staged version may
-        // come from a package other than the one that provides the kubelet.
-        ConfigurationState::Staged(staged) if input.distribution.is_some() => {
-            staged.kubernetes_version.clone()
-        }
-        _ => None,
-    };
     // If the configuration was lost during this rollout, so was any record that its update had failed.
     let may_have_failed = input.is_new_revision && machine.annotations.previous.is_none();
-    let is_untouched = machine.keeps_its_system() && machine.facts.is_serving() && !may_have_failed;
-    let (kubelet_version, phase) = match is_untouched {
-        true => (None, Phase::Passed),
-        false => (kubelet_version, Phase::Pending),
-    };
-    HealthCheck {
-        kubelet_version,
-        before: baseline::for_update(machine, input.strategy).filter(|_| !is_untouched),
-        phase,
-        ..HealthCheck::default()
+    let mut check = HealthCheck::default();
+    if machine.keeps_its_system() && machine.facts.is_serving() && !may_have_failed {
+        check.phase = Phase::Passed;
+        return check;
     }
+    // In an unknown distribution, the staged version may come from a package other than the kubelet's.
+    if let (Staged(staged), Some(_)) = (&machine.configuration, input.distribution) {
+        check.kubelet_version.clone_from(&staged.kubernetes_version);
+    }
+    check.before = baseline::for_update(machine, input.strategy);
+    check
 }
 
 /// A warning for each running health check that skips a test.
@@ -58,11 +51,7 @@ pub(super) fn remarks(cluster: &ClusterState<'_>) -> Vec<String> {
 pub(super) fn record(planner: &mut Planner<'_>) {
     let input = planner.cluster.input;
     for machine in input.machines {
-        let has_activated = matches!(
-            machine.configuration,
-            ConfigurationState::Applied | ConfigurationState::Staged(_)
-        );
-        if has_activated
+        if matches!(machine.configuration, Applied | Staged(_))
             && machine.annotations.changing_since.is_some()
             && let Some(check) = progress(input, machine, &machine.annotations.health_check)
         {

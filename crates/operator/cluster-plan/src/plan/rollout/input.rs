@@ -34,7 +34,6 @@ pub struct RolloutInput<'a> {
     pub has_all_control_planes: bool,
     /// The observed state of the workload cluster.
     pub workload: &'a Workload,
-
     /// The distribution, if NICO knows it.
     pub distribution: Option<Distribution>,
     /// The etcd members, if any are visible.
@@ -62,9 +61,7 @@ pub struct RolloutInput<'a> {
 impl<'a> RolloutInput<'a> {
     /// Blocks disruptions while the state of the workload cluster is unknown or stale.
     pub(super) fn uncertainty(&self) -> Option<Blocker> {
-        self.workload
-            .uncertainty(self.now)
-            .map(Blocker::StateUnknown)
+        Some(Blocker::StateUnknown(self.workload.uncertainty(self.now)?))
     }
 
     /// Blocks while the workload cluster's `/readyz` fails.
@@ -93,6 +90,11 @@ impl<'a> RolloutInput<'a> {
     /// The etcd member of a machine.
     pub(super) fn peer_of(&self, machine: &MachineState) -> Option<&'a Peer> {
         self.etcd?.peer_of(&machine.machine)
+    }
+
+    /// The etcd member of a machine, unless it is a learner.
+    pub(super) fn voter_of(&self, machine: &MachineState) -> Option<&'a Peer> {
+        self.peer_of(machine).filter(|it| !it.is_learner)
     }
 
     /// The operation that was requested to remove an etcd member.

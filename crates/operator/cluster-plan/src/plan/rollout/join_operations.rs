@@ -10,11 +10,10 @@ use nico_api::names::MachineName;
 use crate::plan::facts::Truth::{No, Unknown, Yes};
 use crate::plan::join::is_join;
 use crate::plan::readiness::MachineState;
-use crate::role::Role;
 
 use super::blocker::{Blocker, after};
 use super::cluster::{ClusterState, RolloutNode};
-use super::{Move, Planner, Stage, join_rules, membership, skew};
+use super::{Move, Planner, Stage, join_rules, membership};
 
 /// The number of workers that join at once. Each needs an SSH session on a control plane node, whose
 /// `sshd` drops connections while ten others are logging in.
@@ -80,7 +79,7 @@ fn own_blocker(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blo
     }
     // A member that a failed attempt has added blocks all updates, so its join cannot wait for them.
     let resumes = machine.facts.is_member == Yes && machine.facts.has_data == Yes;
-    let skew = skew::blocker(cluster).filter(|_| !resumes);
+    let skew = join_rules::version_skew(cluster).filter(|_| !resumes);
     skew.or_else(|| join_rules::earlier_installation(cluster, machine))
 }
 
@@ -96,15 +95,12 @@ fn through(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Machine
         };
         // A host that is not a member may run another cluster.
         let is_member = input.etcd.is_none() || other.facts.is_member == Yes;
-        other.role == Role::ControlPlane
-            && is_ready
-            && is_member
-            && other.host.is_available
-            && !other.join.is_needed
+        let is_usable = other.host.is_available && !other.join.is_needed;
+        other.is_control_plane() && is_ready && is_member && is_usable
     };
-    let staying = cluster.other_control_planes(machine);
-    let staying = staying.filter(|node| node.active.is_none() && node.stage != Stage::Joining);
-    let mut candidates = Vec::from_iter(staying.map(|node| node.machine).filter(serves));
+    let mut candidates = cluster.that(|it| {
+        !it.is(machine) && it.active.is_none() && it.stage != Stage::Joining && serves(&it.machine)
+    });
     if candidates.is_empty() {
         let leaving = input.leaving.iter();
         let leaving = leaving.filter(|it| it.is_claimed && !it.is_being_removed());

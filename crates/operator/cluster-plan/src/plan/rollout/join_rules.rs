@@ -15,7 +15,7 @@ use crate::plan::readiness::ConfigurationState::{
 use crate::plan::readiness::{ApplyError, MachineState};
 use crate::role::Role;
 
-use super::blocker::{Blocker, after};
+use super::blocker::{Blocker, after, names};
 use super::cluster::{ClusterState, RolloutNode};
 use super::{Stage, membership};
 
@@ -23,11 +23,31 @@ use super::{Stage, membership};
 /// (`HealthInterval`, server/etcdserver/server.go). A k3s server that is refused exits and restarts.
 const PROMOTION_COOLDOWN: SignedDuration = SignedDuration::from_secs(5);
 
+/// Blocks all joins while a control plane node might run an older minor version of Kubernetes than the desired one.
+pub(super) fn version_skew(cluster: &ClusterState<'_>) -> Option<Blocker> {
+    let joined = cluster.that(|it| it.stage != Stage::Joining && it.machine.is_control_plane());
+    // A control plane node that is down blocks no join, unless all of them are down.
+    let are_down = joined.iter().all(|it| it.facts.is_down());
+    let excluded = cluster.input.excluded.iter();
+    let excluded = excluded.filter(|it| it.is_control_plane() && !it.facts.is_down());
+    let joined = joined
+        .into_iter()
+        .filter(|it| are_down || !it.facts.is_down());
+    let older = joined.chain(excluded).find(|it| {
+        let change = it.version_change().filter(|_| it.updated);
+        !it.runs_commit && change.is_none_or(|(from, to)| from.minor() < to.minor())
+    })?;
+    Some(Blocker::VersionSkew(older.machine.clone()))
+}
+
 /// Blocks a first activation. Workers do not wait for the cluster, because they retry until it is up.
 pub(super) fn first_activation(
     cluster: &ClusterState<'_>,
     machine: &MachineState,
 ) -> Option<Blocker> {
+    if let Some(skew) = version_skew(cluster) {
+        return Some(skew);
+    }
     if machine.disk.initializes {
         let cause = "the workload cluster exists, but none of its control plane nodes is selected";
         let exists = *cluster.input.workload != Workload::NotQueried;
@@ -62,15 +82,12 @@ pub(super) fn turn(cluster: &ClusterState<'_>, machine: &MachineState) -> Option
             _ if is_activating || node.is_being_reconfigured() => {
                 after(Change::Update, [node.machine])
             }
-            _ => after(
-                Change::Join,
-                is_admitted(cluster, node.machine).then_some(node.machine),
-            ),
+            _ if is_admitted(cluster, node.machine) => after(Change::Join, [node.machine]),
+            _ => None,
         }
     });
     let leaving = input.leaving.iter().find(|it| {
-        it.machine.role == Role::ControlPlane && it.machine.join.is_running
-            || cluster.is_leaving_etcd(it)
+        it.machine.is_control_plane() && it.machine.join.is_running || cluster.is_leaving_etcd(it)
     });
     let leaving = after(Change::Remove, leaving.map(|it| &it.machine));
     (input.api_not_ready().or(staying).or(leaving)).or_else(|| admission(cluster, view, machine))
@@ -129,15 +146,12 @@ pub(super) fn earlier_installation(
 fn admission(cluster: &ClusterState<'_>, view: &View, machine: &MachineState) -> Option<Blocker> {
     let input = cluster.input;
     let Some(etcd) = input.etcd else {
-        return cluster
-            .other_control_planes(machine)
-            .filter(|node| node.stage != Stage::Joining)
-            .find(|node| {
-                node.machine.is_registered()
-                    && node.machine.facts.is_down()
-                    && !node.machine.join.is_needed
-            })
-            .map(|node| Blocker::ControlPlaneUnhealthy(vec![node.machine.machine.clone()]));
+        let joined = cluster.that(|it| it.is_beside(machine) && it.stage != Stage::Joining);
+        let is_down = |it: &&MachineState| it.is_registered() && it.facts.is_down();
+        let down = joined
+            .into_iter()
+            .find(|it| is_down(it) && !it.join.is_needed);
+        return names(down).map(Blocker::ControlPlaneUnhealthy);
     };
     let own = input.peer_of(machine);
     let remains = own

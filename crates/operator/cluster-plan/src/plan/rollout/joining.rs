@@ -7,25 +7,21 @@ use nico_api::kubernetes_cluster::Change;
 use crate::plan::facts::Truth::Unknown;
 use crate::plan::health_check::HealthCheck;
 use crate::plan::readiness::{ConfigurationState, MachineState};
-use crate::role::Role;
 
 use super::cluster::RolloutNode;
 use super::disruption::Disruption;
 use super::input::RolloutInput;
-use super::{Move, Planner, Stage, join_operations, leftovers, outage, skew};
+use super::{Move, Planner, Stage, join_operations, join_rules, leftovers, outage};
 
 /// Plans first configurations and the cleanup after earlier installations.
 pub(super) fn plan(planner: &mut Planner<'_>) {
     let nodes = planner.cluster.nodes.clone();
-    let needs_credentials = |node: &RolloutNode<'_>| {
-        node.machine.awaits_join() && matches!(node.stage, Stage::Joining | Stage::Changing { .. })
-    };
     let paused = planner.cluster.input.paused;
-    for node in &nodes {
-        if needs_credentials(node) {
-            join_operations::advance(planner, node.machine);
-        } else if node.stage == Stage::Joining && !paused {
-            advance(planner, node.machine);
+    for &RolloutNode { machine, stage, .. } in &nodes {
+        if machine.awaits_join() && matches!(stage, Stage::Joining | Stage::Changing { .. }) {
+            join_operations::advance(planner, machine);
+        } else if stage == Stage::Joining && !paused {
+            advance(planner, machine);
         }
     }
     for node in nodes.iter().filter(|_| !paused) {
@@ -65,9 +61,8 @@ fn advance(planner: &mut Planner<'_>, machine: &MachineState) {
         None if is_released && may_hide_member && input.uncertainty().is_some() => return,
         // A host that has booted the NixOS installer has no room for a staged system.
         None if is_absent && machine.disk.is_wiped => return,
-        None if machine.updated && !is_released || skew::blocker(&planner.cluster).is_some() => {
-            return;
-        }
+        None if machine.updated && !is_released => return,
+        None if join_rules::version_skew(&planner.cluster).is_some() => return,
         // A join that has failed, for example because its target went down, is also staged for a later turn.
         None => return planner.push(machine, Move::StageJoin),
     };
@@ -79,5 +74,5 @@ fn advance(planner: &mut Planner<'_>, machine: &MachineState) {
 /// control plane node that may have data is readopted, because the cluster may need it to recover.
 fn may_end_outage(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
     let is_long_down = outage::is_down(input) && input.workload.is_long_unreachable(input.now);
-    is_long_down && machine.role == Role::ControlPlane && machine.facts.may_restore_member()
+    is_long_down && machine.is_control_plane() && machine.facts.may_restore_member()
 }

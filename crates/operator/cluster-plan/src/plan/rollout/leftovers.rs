@@ -27,21 +27,14 @@ pub(super) fn delete(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
     if let Some(cause) = cause.filter(|_| machine.facts.is_down()) {
         departure::forget_node(planner, machine, cause);
     }
-    let suffix = input
-        .distribution
-        .and_then(Distribution::node_password_suffix);
-    if let Some(suffix) = suffix
+    if let Some(suffix) = (input.distribution).and_then(Distribution::node_password_suffix)
         && machine.observed_node.is_none()
         && (was_rolled_back || node.has_yet_to_join())
+        && let name = format!("{}{suffix}", machine.machine)
+        && let Some(uid) = view.node_passwords.get(&name).cloned()
     {
-        let name = format!("{}{suffix}", machine.machine);
-        if let Some(uid) = view.node_passwords.get(&name) {
-            let deletion = Action::DeleteNodePassword {
-                machine: machine.machine.clone(),
-                name,
-                uid: uid.clone(),
-            };
-            planner.push(machine, Move::Act(deletion));
-        }
+        let machine = machine.machine.clone();
+        let deletion = Action::DeleteNodePassword { machine, name, uid };
+        planner.push(node.machine, Move::Act(deletion));
     }
 }

@@ -32,19 +32,16 @@ pub(super) fn remove(planner: &mut Planner<'_>, peer: &Peer, permit: Permit) -> 
     let id = peer.id.filter(|_| planner.removes.is_none())?;
     planner.removes = Some(id);
     let can_remove = |machine: &&MachineState| {
-        let own = input.peer_of(machine);
-        machine.host.is_available
-            && own.is_some_and(|own| own.is_up && !own.is_learner && own.id != peer.id)
+        let own = input.voter_of(machine);
+        machine.host.is_available && own.is_some_and(|own| own.is_up && own.id != peer.id)
     };
-    let staying = planner.cluster.of_role(Role::ControlPlane);
-    let staying = staying.filter(|node| node.active.is_none());
+    let mut hosts =
+        (planner.cluster).that(|it| it.machine.is_control_plane() && it.active.is_none());
     // The leaving voters may be the only ones that work.
     let leaving = input.leaving.iter();
     let leaving = leaving.filter(|it| (peer.is_learner || !peer.is_up) && !it.is_being_removed());
-    let hosts: Vec<&MachineState> = (staying.map(|node| node.machine))
-        .chain(leaving.map(|it| &it.machine))
-        .filter(can_remove)
-        .collect();
+    hosts.extend(leaving.map(|it| &it.machine));
+    hosts.retain(can_remove);
     let Some(operation) = input.removal_of(peer) else {
         if let Some(host) = hosts.first() {
             let name = peer.name.clone();
@@ -64,9 +61,8 @@ pub(super) fn remove(planner: &mut Planner<'_>, peer: &Peer, permit: Permit) -> 
     if is_over {
         delete(planner, operation);
     }
-    status
-        .message
-        .filter(|_| operation.phase() == OperationPhase::Failed)
+    let has_failed = operation.phase() == OperationPhase::Failed;
+    status.message.filter(|_| has_failed)
 }
 
 /// Removes members that were left behind, and deletes the operations that are no longer needed.
@@ -96,13 +92,10 @@ pub(super) fn is_left_behind(cluster: &ClusterState<'_>, peer: &Peer) -> bool {
     let Some(name) = peer.machine.as_ref().filter(|_| peer.id.is_some()) else {
         return false;
     };
-    let mut leaving = input.leaving.iter();
-    if input.released.iter().any(|it| it.machine == *name)
-        || leaving.any(|it| it.machine.machine == *name && it.is_being_removed())
-    {
+    let removed = input.leavers().filter(|it| it.configuration == Removing);
+    if removed.chain(input.released).any(|it| it.machine == *name) {
         return true;
     }
-
     input.machines.iter().chain(input.leavers()).any(|machine| {
         let is_down = machine.facts.is_down() || !peer.is_up && outage::is_down(input);
         machine.machine == *name
@@ -123,7 +116,7 @@ fn may_be_joining(machine: &MachineState, peer: &Peer) -> bool {
         New(progress) | Behind(progress) => {
             !machine.is_on_hold && progress.error == ApplyError::None
         }
-        Applied => machine.role == Role::ControlPlane,
+        Applied => machine.is_control_plane(),
         Absent | Removing | Staging(_) | Staged(_) => false,
     };
     is_activating && (peer.is_learner || peer.name.contains("://"))

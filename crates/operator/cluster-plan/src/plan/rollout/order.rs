@@ -4,11 +4,14 @@
 //! Under Kubernetes' version skew policy, a kubelet must not be newer than its API server, and an API
 //! server is upgraded one minor version at a time.
 
-use nico_api::kubernetes_cluster::{Rollback, RolloutOrder};
+use nico_api::kubernetes_cluster::Rollback;
+use nico_api::kubernetes_cluster::RolloutOrder::{self, Auto, ControlPlaneFirst, WorkersFirst};
 
 use crate::plan::readiness::MachineState;
 use crate::plan::version::Version;
 use crate::role::Role;
+
+const NEW_TOKEN: &str = "the servers need the new join token before the agents";
 
 /// The role that is updated first, and the reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,90 +33,50 @@ pub fn decide(
     members: &[MachineState],
     rollback: Option<&Rollback>,
 ) -> Result<Order, String> {
-    let mut changes: Vec<Change<'_>> = members.iter().filter_map(Change::of).collect();
-    if let Some(rollback) = rollback {
-        let mut downgrades = changes.iter().filter(|change| change.to < change.from);
-        if let Some(refused) = downgrades.find_map(Change::refusal)
-            && !rollback.allow_downgrade
-        {
-            return Err(format!(
-                "{refused}; run `nico rollback` with --allow-downgrade to proceed anyway, or with --cancel"
-            ));
+    let change_of = |it: &MachineState| {
+        let (from, to) = it.version_change()?;
+        let is_allowed = rollback.is_some_and(|it| it.allow_downgrade) && to < from;
+        Some((from, to, refusal(it, from, to).filter(|_| !is_allowed)))
+    };
+    let changes = Vec::from_iter(members.iter().filter_map(change_of));
+    let mut downgrades = changes.iter().filter(|(from, to, _)| to < from);
+    if let (Some(_), Some(refused)) = (rollback, downgrades.find_map(|it| it.2.as_ref())) {
+        let hint = "run `nico rollback` with --allow-downgrade to proceed anyway, or with --cancel";
+        return Err(format!("{refused}; {hint}"));
+    }
+    let refused = changes.iter().find_map(|it| it.2.as_ref());
+    let upgrade = changes.iter().find(|(from, to, _)| to > from);
+    let upgrade =
+        upgrade.map(|(from, to, _)| format!("Kubernetes is upgraded from {from} to {to}"));
+    let (first, why) = match (refused, &upgrade, so_far) {
+        _ if configured != Auto => (configured, "rollout.order requires it"),
+        (Some(refused), ..) => {
+            let hint = "set rollout.order explicitly to proceed anyway";
+            return Err(format!("{refused}; {hint}"));
         }
-        for change in &mut changes {
-            change.to = change.to.max(change.from);
-        }
-    }
-    if configured != RolloutOrder::Auto {
-        return Ok(Order {
-            first: configured,
-            why: "rollout.order requires it".to_owned(),
-        });
-    }
-    if let Some(refused) = changes.iter().find_map(Change::refusal) {
-        return Err(format!(
-            "{refused}; set rollout.order explicitly to proceed anyway"
-        ));
-    }
-    let upgrade = changes.iter().find(|change| change.to > change.from);
-    let (first, why) = match (upgrade, so_far) {
-        (None, _) if members.iter().any(|member| member.has_old_token) => (
-            RolloutOrder::ControlPlaneFirst,
-            "the servers need the new join token before the agents".to_owned(),
-        ),
+        (_, Some(upgrade), _) => (ControlPlaneFirst, upgrade.as_str()),
+        _ if members.iter().any(|member| member.has_old_token) => (ControlPlaneFirst, NEW_TOKEN),
+        _ if !changes.is_empty() => (WorkersFirst, "this is not a Kubernetes upgrade"),
         // The versions are read from the Nodes of the machines that await their update. Those Nodes may be
         // missing briefly, which must not change the order.
-        (None, Some(so_far)) if changes.is_empty() => {
-            (so_far, "the rollout started in this order".to_owned())
-        }
-        (None, None) if changes.is_empty() => (
-            RolloutOrder::WorkersFirst,
-            "the Kubernetes version is unknown".to_owned(),
-        ),
-        (None, _) => (
-            RolloutOrder::WorkersFirst,
-            "this is not a Kubernetes upgrade".to_owned(),
-        ),
-        (Some(upgrade), _) => (
-            RolloutOrder::ControlPlaneFirst,
-            format!(
-                "Kubernetes is upgraded from {} to {}",
-                upgrade.from, upgrade.to
-            ),
-        ),
+        (.., Some(so_far)) => (so_far, "the rollout started in this order"),
+        (.., None) => (WorkersFirst, "the Kubernetes version is unknown"),
     };
+    let why = why.to_owned();
     Ok(Order { first, why })
 }
 
-/// The running and the staged Kubernetes version of one machine.
-struct Change<'a> {
-    member: &'a MachineState,
-    from: Version,
-    to: Version,
-}
-
-impl<'a> Change<'a> {
-    fn of(member: &'a MachineState) -> Option<Self> {
-        let (from, to) = member.version_change()?;
-        Some(Self { member, from, to })
-    }
-
-    fn refusal(&self) -> Option<String> {
-        if self.member.role != Role::ControlPlane {
-            return None;
+/// The reason against a change of the machine's Kubernetes version.
+fn refusal(member: &MachineState, from: Version, to: Version) -> Option<String> {
+    let (change, risk) = match member.role {
+        Role::ControlPlane if to < from => ("downgraded", "may corrupt its etcd data"),
+        Role::ControlPlane if to.minor() > (from.minor().0, from.minor().1 + 1) => {
+            ("upgraded", "is more than one minor version")
         }
-        let Self { member, from, to } = self;
-        let machine = &member.machine;
-        if to < from {
-            Some(format!(
-                "{machine} would be downgraded from Kubernetes {from} to {to}, which may corrupt its etcd data"
-            ))
-        } else if to.minor() > (from.minor().0, from.minor().1 + 1) {
-            Some(format!(
-                "{machine} would be upgraded from Kubernetes {from} to {to}, which is more than one minor version"
-            ))
-        } else {
-            None
-        }
-    }
+        Role::ControlPlane | Role::Worker => return None,
+    };
+    let name = &member.machine;
+    Some(format!(
+        "{name} would be {change} from Kubernetes {from} to {to}, which {risk}"
+    ))
 }

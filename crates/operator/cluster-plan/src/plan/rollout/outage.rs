@@ -28,8 +28,8 @@ pub(super) fn is_down(input: &RolloutInput<'_>) -> bool {
 /// Whether the cluster is down, and the machine is not known to count toward its quorum. Such a machine is
 /// updated last. It is not blocked, because it may have been promoted since etcd last listed its members.
 pub(super) fn goes_last(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
-    let votes = input.etcd.is_none() || input.peer_of(machine).is_some_and(|it| !it.is_learner);
-    machine.role == Role::ControlPlane && (!votes || machine.facts.has_data == No) && is_down(input)
+    let votes = input.etcd.is_none() || input.voter_of(machine).is_some();
+    machine.is_control_plane() && (!votes || machine.facts.has_data == No) && is_down(input)
 }
 
 /// Blocks the update of a control plane node without etcd data while the cluster is down, provided that
@@ -38,7 +38,7 @@ pub(super) fn nothing_to_join(input: &RolloutInput<'_>, machine: &MachineState) 
     let may_have_data = |other: &MachineState| {
         other.facts.has_data == Yes || other.facts.has_data != No && other.facts.is_member == Yes
     };
-    let has_to_join = machine.role == Role::ControlPlane
+    let has_to_join = machine.is_control_plane()
         && machine.facts.has_data == No
         && !machine.disk.initializes
         && input.machines.iter().any(may_have_data);
@@ -55,7 +55,7 @@ fn has_enough_voters(
     let repairable = input.machines.iter().filter(|it| counts(it.facts));
     let others = input.leavers().chain(input.excluded);
     let running = others.filter(|it| it.facts.runs_etcd == Yes);
-    let votes = |it: &&MachineState| input.peer_of(it).is_some_and(|it| !it.is_learner);
+    let votes = |it: &&MachineState| input.voter_of(it).is_some();
     let quorum = Quorum {
         healthy: repairable.chain(running).filter(votes).count(),
         ..etcd.quorum()
@@ -79,7 +79,7 @@ pub(super) fn unverified_commit(
         let may_recover = runs_etcd(it) && enough_run;
         let is_lost = it.facts.responds == No && !enough_run;
         let is_suspect = it.runs_commit && !may_recover || is_lost;
-        it.role == Role::ControlPlane && it.awaits_health_check() && is_suspect
+        it.is_control_plane() && it.awaits_health_check() && is_suspect
     });
     after(Change::Update, other).filter(|_| runs_etcd(machine) && !machine.runs_commit)
 }

@@ -18,7 +18,7 @@ use super::input::Leaving;
 /// is down does not wait for other machines.
 pub(super) fn machine(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Blocker> {
     let (input, machine, facts) = (cluster.input, &leaving.machine, leaving.machine.facts);
-    let is_control_plane = machine.role == Role::ControlPlane;
+    let is_control_plane = machine.is_control_plane();
     if is_control_plane && facts.has_data == Yes && facts.is_member == No {
         // k3s would rejoin etcd the next time it starts, so the machine has to be stopped at once.
         return vec![];
@@ -61,7 +61,7 @@ fn control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Bloc
     let input = cluster.input;
     let has_joined = |it: &RolloutNode<'_>| it.is_beside(machine) && it.stage != Stage::Joining;
     let others = || cluster.nodes.iter().filter(|it| has_joined(it));
-    let voter = input.peer_of(machine).filter(|own| !own.is_learner);
+    let voter = input.voter_of(machine);
     // The learner of a machine that has failed to join keeps etcd from accepting any other machine.
     let never_joined = machine.join.is_needed && voter.is_none() && machine.facts.is_down();
     if !never_joined && !others().any(|it| it.machine.facts.is_serving()) {
@@ -86,19 +86,14 @@ fn control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Bloc
 /// Deleting a Node may remove its etcd member, even one that NICO cannot see.
 pub(super) fn node(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
     let input = cluster.input;
-    let voter = input.peer_of(machine).filter(|own| !own.is_learner);
+    let voter = input.voter_of(machine);
     let mut blockers = Vec::from_iter(voter.and_then(|own| member(cluster, own)));
     // A restore can leave a working control plane node without a configuration.
     let facts = machine.facts;
-    if machine.role == Role::ControlPlane
-        && facts.has_joined == Yes
-        && facts.is_member != No
-        && !facts.is_down()
-    {
-        let earlier = input
-            .released
-            .iter()
-            .filter(|it| it.role == machine.role && cluster.removals.contains(&it.machine));
+    let may_work = facts.has_joined == Yes && facts.is_member != No && !facts.is_down();
+    if machine.is_control_plane() && may_work {
+        let released = input.released.iter().filter(|it| it.is_control_plane());
+        let earlier = released.filter(|it| cluster.removals.contains(&it.machine));
         blockers.extend(after(Change::Remove, earlier));
         blockers.extend((!input.has_all_control_planes).then_some(Blocker::MachinesMissing));
         blockers.extend(control_plane(cluster, machine));
@@ -126,9 +121,8 @@ pub(super) fn member(cluster: &ClusterState<'_>, peer: &Peer) -> Option<Blocker>
 pub(super) fn requested(cluster: &ClusterState<'_>, id: MemberId) -> Option<Blocker> {
     let input = cluster.input;
     let Some(etcd) = input.etcd.filter(|it| it.is_reliable()) else {
-        return Some(Blocker::StateUnknown(
-            "no etcd with a quorum has listed its members".to_owned(),
-        ));
+        let cause = "no etcd with a quorum has listed its members";
+        return Some(Blocker::StateUnknown(cause.to_owned()));
     };
     // Removing a member that does not exist changes nothing.
     let peer = etcd.peers.iter().find(|it| it.id == Some(id))?;
@@ -147,10 +141,11 @@ fn quorum_without(cluster: &ClusterState<'_>, peer: &Peer) -> Option<Blocker> {
     // A member that is inferred from its Node still counts as up for a while after its host has gone down.
     let is_counted = |it: &MachineState| cluster.input.peer_of(it).is_some_and(|it| it.is_up);
     let unseen = cluster.that(|it| it.machine.facts.responds == No && is_counted(it.machine));
-    let cause = unseen
-        .first()
-        .map(|it| format!("{} is unreachable over SSH", it.machine));
-    (!is_kept)
-        .then_some(Blocker::EtcdQuorumAtRisk(quorum))
-        .or(cause.map(Blocker::StateUnknown))
+    match is_kept {
+        true => Some(Blocker::StateUnknown(format!(
+            "{} is unreachable over SSH",
+            unseen.first()?.machine
+        ))),
+        false => Some(Blocker::EtcdQuorumAtRisk(quorum)),
+    }
 }

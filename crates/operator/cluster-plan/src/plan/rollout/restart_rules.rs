@@ -131,10 +131,8 @@ fn serving_control_plane(
     blockers.extend(input.api_not_ready());
     let restarting = cluster.that(|it| it.is(machine) || it.active.is_some() && !it.is_draining());
     blockers.extend(cluster.unhealthy_peers(&[unhealthy, restarting].concat()));
-    let leaving = input
-        .leaving
-        .iter()
-        .filter(|it| cluster.is_leaving_etcd(it));
+    let leaving = input.leaving.iter();
+    let leaving = leaving.filter(|it| cluster.is_leaving_etcd(it));
     blockers.extend(after(Change::Remove, leaving.map(|it| &it.machine)));
     blockers
 }
@@ -146,7 +144,7 @@ pub(super) fn quorum_at_risk(
     machine: &MachineState,
 ) -> Option<Blocker> {
     let input = cluster.input;
-    let is_node = |it: &MachineState| it.role == Role::ControlPlane && it.is_registered();
+    let is_node = |it: &MachineState| it.is_control_plane() && it.is_registered();
     let (mut quorum, counts) = match input.etcd {
         Some(etcd) => {
             let own = input.peer_of(machine)?;
@@ -157,15 +155,14 @@ pub(super) fn quorum_at_risk(
             (quorum, is_hidden || own.is_up && !own.is_learner)
         }
         None => {
-            let leaving = input.leavers();
-            let nodes = (input.machines.iter().chain(input.excluded).chain(leaving))
-                .filter(|it| is_node(it));
+            let staying = input.machines.iter().chain(input.excluded);
+            let nodes = staying.chain(input.leavers()).filter(|it| is_node(it));
             let quorum = Quorum {
                 voters: nodes.clone().count(),
                 healthy: nodes.filter(|it| !it.facts.is_down()).count(),
             };
             let is_up = input.is_reachable() && !machine.facts.is_down();
-            (quorum, is_up && machine.role == Role::ControlPlane)
+            (quorum, is_up && machine.is_control_plane())
         }
     };
     let holds = quorum.holds() || input.etcd.is_some_and(Membership::has_leader);

@@ -3,7 +3,7 @@
 use nico_api::kubernetes_cluster::{Change, RolloutOrder};
 
 use crate::plan::facts::Truth::No;
-use crate::plan::readiness::{ConfigurationState, MachineState};
+use crate::plan::readiness::ConfigurationState;
 use crate::role::Role;
 
 use super::blocker::{Blocked, Blocker};
@@ -38,12 +38,8 @@ pub(super) fn start(planner: &mut Planner<'_>) -> Option<Result<Order, String>> 
     if nodes.iter().any(RolloutNode::blocks_staging) {
         return None;
     }
-    let order = order::decide(
-        input.strategy.order,
-        input.order_so_far,
-        input.machines,
-        input.rollback,
-    );
+    let (configured, so_far) = (input.strategy.order, input.order_so_far);
+    let order = order::decide(configured, so_far, input.machines, input.rollback);
     if let Ok(order) = &order {
         start_role(planner, Role::ControlPlane, order.first);
         start_role(planner, Role::Worker, order.first);
@@ -81,13 +77,9 @@ fn stage(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
 fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
     let input = planner.cluster.input;
     let is_turn = is_turn_of(role, &planner.cluster, first);
-    let mut queue: Vec<&MachineState> = planner
-        .cluster
-        .of_role(role)
-        .filter(|node| node.stage == Stage::Staged)
-        .map(|node| node.machine)
-        .filter(|machine| is_turn || (role == Role::ControlPlane && machine.facts.needs_repair()))
-        .collect();
+    let mut queue =
+        (planner.cluster).that(|it| it.machine.role == role && it.stage == Stage::Staged);
+    queue.retain(|it| is_turn || it.is_control_plane() && it.facts.needs_repair());
     queue.sort_by_key(|machine| {
         let peer = input.peer_of(machine);
         (
@@ -103,9 +95,7 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
         )
     });
     for (place, &machine) in queue.iter().enumerate() {
-        let is_next_a_repair = queue
-            .get(place + 1)
-            .is_some_and(|it| it.facts.needs_repair());
+        let next_repair = queue.get(place + 1).filter(|it| it.facts.needs_repair());
         let is_updating = |node: &RolloutNode<'_>| {
             node.active == Some(Change::Update)
                 && (!machine.facts.needs_repair() || !node.is_draining())
@@ -115,7 +105,7 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
             // Waiting for another update is normal during a rollout, so it is not reported.
             Err(_) if planner.cluster.of_role(role).any(is_updating) => return,
             // This repair may be waiting for the next one.
-            Err(blockers) if is_next_a_repair && input.uncertainty().is_none() => {
+            Err(blockers) if next_repair.is_some() && input.uncertainty().is_none() => {
                 planner.block(machine, Change::Update, blockers);
                 continue;
             }
@@ -137,10 +127,9 @@ fn is_turn_of(role: Role, cluster: &ClusterState<'_>, first: RolloutOrder) -> bo
         RolloutOrder::ControlPlaneFirst => Role::ControlPlane,
         RolloutOrder::WorkersFirst | RolloutOrder::Auto => Role::Worker,
     };
-    role == first
-        || cluster
-            .of_role(first)
-            .all(|node| !node.stage.is_part_of_rollout() || node.stage == Stage::Staging)
+    let is_done =
+        |it: &RolloutNode<'_>| !it.stage.is_part_of_rollout() || it.stage == Stage::Staging;
+    role == first || cluster.of_role(first).all(is_done)
 }
 
 /// The warnings to show while control plane nodes are being updated.

@@ -24,8 +24,7 @@ pub(super) fn advance(planner: &mut Planner<'_>, has_failed: bool) {
 fn advance_drain(planner: &mut Planner<'_>, machine: &MachineState) {
     let input = planner.cluster.input;
     let Some(pods) = drain::remaining(input, machine) else {
-        planner.block(machine, Change::Update, [Blocker::Draining(None)]);
-        return;
+        return planner.block(machine, Change::Update, [Blocker::Draining(None)]);
     };
     if blame::has_suspect(&planner.cluster) && machine.facts.is_serving() {
         let blocker = blame::blocker(&planner.cluster, machine);
@@ -47,30 +46,29 @@ fn advance_drain(planner: &mut Planner<'_>, machine: &MachineState) {
 fn advance_activation(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
     let (input, machine) = (planner.cluster.input, node.machine);
     let Some(failure) = failure::of(input, node) else {
-        planner.block(machine, Change::Update, [health::blocker(input, machine)]);
-        return;
+        return planner.block(machine, Change::Update, [health::blocker(input, machine)]);
     };
     match input.strategy.on_failure {
-        // A failed activation is never retried by itself. The record lets the next rollout retry it.
-        FailurePolicy::Stop if machine.progress().is_some_and(|it| it.error.is_failure()) => {
-            planner.push(machine, Move::RecordFailure(failure));
-        }
-        FailurePolicy::Stop => {}
         FailurePolicy::RollBackNode if machine.annotations.previous().is_some() => {
             let permit = planner.permit(machine, Change::Update, Disruption::RollBack(machine));
             planner.push(machine, Move::RollBack(failure, permit));
         }
-        FailurePolicy::RollBackNode => planner.push(machine, Move::RecordFailure(failure)),
+        // A failed activation is never retried by itself. The record lets the next rollout retry it.
+        FailurePolicy::Stop if !machine.progress().is_some_and(|it| it.error.is_failure()) => {}
+        _ => planner.push(machine, Move::RecordFailure(failure)),
     }
 }
 
 /// Removes the annotations and the cordon from a machine that is healthy again.
 fn complete(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
     let machine = node.machine;
-    let has_recovered = match node.stage {
-        Stage::Failed { has_recovered } => has_recovered,
-        stage => stage == Stage::Verified,
-    };
+    let has_recovered = matches!(
+        node.stage,
+        Stage::Verified
+            | Stage::Failed {
+                has_recovered: true
+            }
+    );
     // The update of a machine outside the cluster has disrupted nothing, and its join may have to wait.
     let is_outside = node.stage == Stage::Joining && machine.awaits_join();
     if (has_recovered || is_outside) && machine.annotations.changing_since.is_some() {
