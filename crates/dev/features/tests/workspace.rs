@@ -7,6 +7,8 @@ use std::process::Command;
 fn tree(arguments: &[&str]) -> BTreeSet<String> {
     let output = Command::new(env!("CARGO"))
         .args(["tree", "--locked", "--prefix=none", "--format={p} {f}"])
+        // Without a target, a crate that a macro also uses is listed once, with the dependencies of only one use.
+        .arg("--target=host-tuple")
         .args(arguments)
         .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../.."))
         .output()
