@@ -68,6 +68,85 @@ spec:
                   the cluster is deleted. Nothing is changed until `nico adopt` has confirmed the adoption.
                   This field cannot be changed.
                 type: boolean
+              backup:
+                description: |-
+                  Backups of etcd: on a schedule, before a Kubernetes upgrade, and before the cluster is deleted.
+                  Without this field, backups are taken only on request.
+                nullable: true
+                properties:
+                  interval:
+                    default: 21600s
+                    description: >-
+                      Time between scheduled backups, at least one minute. `0s` switches the schedule
+                      off.
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                    type: string
+                  keep:
+                    default: 28
+                    description: "Number of successful backups to keep for each trigger: schedule, upgrade, deletion and manual."
+                    format: int32
+                    maximum: 1000.0
+                    minimum: 1.0
+                    type: integer
+                  keyRef:
+                    description: |-
+                      Secret with the age keys that encrypt the backups. The name of each key must end with `.agekey`.
+                      Defaults to the Secret `nico-backup-key`, which NICO creates and never deletes.
+                    nullable: true
+                    properties:
+                      name:
+                        description: Name of the referenced object, which must be in the same namespace.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  s3:
+                    description: >-
+                      An S3 bucket for the backups. By default, they are in the operator's backup
+                      directory.
+                    nullable: true
+                    properties:
+                      bucket:
+                        description: Name of the bucket, which must exist.
+                        maxLength: 63
+                        minLength: 3
+                        pattern: ^[A-Za-z0-9._-]+$
+                        type: string
+                      credentialsRef:
+                        description: Secret with the keys `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`.
+                        properties:
+                          name:
+                            description: Name of the referenced object, which must be in the same namespace.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      endpoint:
+                        description: URL of the server. Defaults to that of Amazon S3.
+                        maxLength: 2048
+                        nullable: true
+                        pattern: ^https?://[^\s@]+$
+                        type: string
+                      prefix:
+                        description: Directory in the bucket. The backups are in `PREFIX/NAMESPACE/CLUSTER`.
+                        maxLength: 512
+                        nullable: true
+                        type: string
+                      region:
+                        description: Region of the bucket. Defaults to `us-east-1`.
+                        maxLength: 64
+                        nullable: true
+                        pattern: ^[A-Za-z0-9._-]+$
+                        type: string
+                    required:
+                    - bucket
+                    - credentialsRef
+                    type: object
+                type: object
               configurationSubdir:
                 description: >-
                   Directory in the repository that contains `flake.nix`. Must be a relative path
@@ -556,7 +635,7 @@ spec:
                 description: |-
                   Conditions `Ready`, `MachinesSelected`, `SourceResolved`, `ControlPlaneReady`,
                   `DataPlaneReady`, `KubeconfigAvailable`, `NodesHealthy`, `EtcdHealthy`, `RollingOut`,
-                  `Paused`.
+                  `Paused`, and `BackedUp` if the spec has `backup`.
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API
@@ -783,6 +862,26 @@ spec:
                   to work.
                 nullable: true
                 type: string
+              lastBackup:
+                description: The last successful backup of etcd.
+                nullable: true
+                properties:
+                  name:
+                    description: Name of the EtcdBackup.
+                    type: string
+                  size:
+                    description: The size of its file in bytes.
+                    format: int64
+                    type: integer
+                  time:
+                    description: Time at which its snapshot was started.
+                    format: date-time
+                    type: string
+                required:
+                - name
+                - size
+                - time
+                type: object
               machinesWithoutNode:
                 description: |-
                   Control plane machines that register no Node, such as k0s controllers without a worker. Their
@@ -805,6 +904,20 @@ spec:
                 - Deleting
                 nullable: true
                 type: string
+              restore:
+                description: The restore of etcd that is running.
+                nullable: true
+                properties:
+                  name:
+                    description: Name of the EtcdRestore. No rollout, join or removal starts until it has ended.
+                    type: string
+                  waitsFor:
+                    description: The activation that the first node still waits for. Absent if there is none.
+                    nullable: true
+                    type: string
+                required:
+                - name
+                type: object
               revision:
                 description: The revision that every node runs.
                 nullable: true

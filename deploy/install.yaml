@@ -18,6 +18,365 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     helm.sh/resource-policy: keep
+  name: etcdbackups.nico.homystack.com
+spec:
+  group: nico.homystack.com
+  names:
+    categories:
+    - nico
+    kind: EtcdBackup
+    plural: etcdbackups
+    singular: etcdbackup
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - description: The cluster that is backed up
+      jsonPath: .spec.clusterRef.name
+      name: Cluster
+      type: string
+    - description: The reason for the backup
+      jsonPath: .spec.trigger
+      name: Trigger
+      type: string
+    - description: The progress of the backup
+      jsonPath: .status.phase
+      name: Phase
+      type: string
+    - description: Time since the snapshot
+      jsonPath: .status.startedAt
+      name: Taken
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: >-
+          EtcdBackup is one backup of a cluster's etcd, with its CAs and token. Deleting
+          the object does not delete the backup.
+        properties:
+          spec:
+            description: The cluster to back up.
+            properties:
+              clusterRef:
+                description: The KubernetesCluster, in the same namespace.
+                properties:
+                  name:
+                    description: Name of the referenced object, which must be in the same namespace.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+              trigger:
+                default: Manual
+                description: >-
+                  The reason for the backup. Retention counts the backups of each trigger
+                  separately.
+                enum:
+                - Manual
+                - Schedule
+                - Upgrade
+                - Deletion
+                type: string
+            required:
+            - clusterRef
+            type: object
+            x-kubernetes-validations:
+            - message: the spec cannot be changed; create another EtcdBackup
+              rule: self == oldSelf
+          status:
+            description: The progress of a backup, and then its contents and location.
+            nullable: true
+            properties:
+              commit:
+                description: The last Git commit that every node ran.
+                nullable: true
+                type: string
+              distribution:
+                description: The Kubernetes distribution. Absent if NICO does not know it.
+                nullable: true
+                type: string
+              finishedAt:
+                description: Time at which the backup succeeded or failed.
+                format: date-time
+                nullable: true
+                type: string
+              keyRef:
+                description: |-
+                  Secret with the age keys that encrypt the backups. The name of each key must end with `.agekey`.
+                  Defaults to the Secret `nico-backup-key`, which NICO creates and never deletes.
+                nullable: true
+                properties:
+                  name:
+                    description: Name of the referenced object, which must be in the same namespace.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+              kubernetesVersion:
+                description: The version of Kubernetes on the control plane node that took the snapshot.
+                nullable: true
+                type: string
+              location:
+                description: The path or the URL of the file.
+                nullable: true
+                type: string
+              message:
+                description: The cause of a failure, or the reason for waiting.
+                nullable: true
+                type: string
+              phase:
+                description: The progress of an operation.
+                enum:
+                - Pending
+                - Running
+                - Succeeded
+                - Failed
+                nullable: true
+                type: string
+              s3:
+                description: >-
+                  An S3 bucket for the backups. By default, they are in the operator's backup
+                  directory.
+                nullable: true
+                properties:
+                  bucket:
+                    description: Name of the bucket, which must exist.
+                    maxLength: 63
+                    minLength: 3
+                    pattern: ^[A-Za-z0-9._-]+$
+                    type: string
+                  credentialsRef:
+                    description: Secret with the keys `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`.
+                    properties:
+                      name:
+                        description: Name of the referenced object, which must be in the same namespace.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  endpoint:
+                    description: URL of the server. Defaults to that of Amazon S3.
+                    maxLength: 2048
+                    nullable: true
+                    pattern: ^https?://[^\s@]+$
+                    type: string
+                  prefix:
+                    description: Directory in the bucket. The backups are in `PREFIX/NAMESPACE/CLUSTER`.
+                    maxLength: 512
+                    nullable: true
+                    type: string
+                  region:
+                    description: Region of the bucket. Defaults to `us-east-1`.
+                    maxLength: 64
+                    nullable: true
+                    pattern: ^[A-Za-z0-9._-]+$
+                    type: string
+                required:
+                - bucket
+                - credentialsRef
+                type: object
+              size:
+                description: The size of the file in bytes.
+                format: int64
+                nullable: true
+                type: integer
+              startedAt:
+                description: Time at which the snapshot was started.
+                format: date-time
+                nullable: true
+                type: string
+            type: object
+        required:
+        - spec
+        title: EtcdBackup
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+# Source: nico/templates/crds.yaml
+# Generated by `nico crds`. Do not edit.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
+  name: etcdrestores.nico.homystack.com
+spec:
+  group: nico.homystack.com
+  names:
+    categories:
+    - nico
+    kind: EtcdRestore
+    plural: etcdrestores
+    singular: etcdrestore
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - description: The cluster that is restored
+      jsonPath: .spec.clusterRef.name
+      name: Cluster
+      type: string
+    - description: The backup, unless a surviving member has the data
+      jsonPath: .spec.backupRef.name
+      name: Backup
+      type: string
+    - description: The progress of the restore
+      jsonPath: .status.phase
+      name: Phase
+      type: string
+    - description: The current step, or the result
+      jsonPath: .status.message
+      name: Message
+      type: string
+    - description: Time since creation
+      jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: >-
+          EtcdRestore rebuilds the control plane of a cluster from a backup, or from a
+          surviving etcd member. It changes nothing until the annotation
+          nico.homystack.com/approved has its UID. Deleting it cancels it.
+        properties:
+          spec:
+            description: The cluster, and the data with which it continues.
+            properties:
+              backupRef:
+                description: |-
+                  The EtcdBackup to restore. Without one, the cluster recovers from a lost quorum with the data of a
+                  surviving member.
+                nullable: true
+                properties:
+                  name:
+                    description: Name of the referenced object, which must be in the same namespace.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+              clusterRef:
+                description: The KubernetesCluster, in the same namespace.
+                properties:
+                  name:
+                    description: Name of the referenced object, which must be in the same namespace.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+              machineRef:
+                description: >-
+                  The control plane Machine that becomes the first member of etcd. By default,
+                  NICO chooses it.
+                nullable: true
+                properties:
+                  name:
+                    description: Name of the referenced object, which must be in the same namespace.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+            required:
+            - clusterRef
+            type: object
+            x-kubernetes-validations:
+            - message: the spec cannot be changed; create another EtcdRestore
+              rule: self == oldSelf
+          status:
+            description: The plan and the progress of a restore.
+            nullable: true
+            properties:
+              departedMachines:
+                description: >-
+                  The machines of the backup that no longer belong to the cluster. Their Nodes
+                  are deleted.
+                items:
+                  type: string
+                type: array
+              distribution:
+                description: The Kubernetes distribution.
+                nullable: true
+                type: string
+              finishedAt:
+                description: Time at which the restore succeeded or failed.
+                format: date-time
+                nullable: true
+                type: string
+              kubernetesVersion:
+                description: The version of Kubernetes in the backup.
+                nullable: true
+                type: string
+              machine:
+                description: The Machine that becomes the first member of etcd.
+                nullable: true
+                type: string
+              message:
+                description: The current activity, or the result.
+                nullable: true
+                type: string
+              needsSystem:
+                description: >-
+                  Whether that Machine has no Kubernetes yet, so that the cluster has to activate
+                  its system.
+                type: boolean
+              phase:
+                description: The progress of an operation.
+                enum:
+                - Pending
+                - Running
+                - Succeeded
+                - Failed
+                nullable: true
+                type: string
+              plan:
+                description: What the restore does and what is lost, one sentence each.
+                items:
+                  type: string
+                type: array
+              startedAt:
+                description: Time at which the approved restore started.
+                format: date-time
+                nullable: true
+                type: string
+              step:
+                description: A step of a restore.
+                enum:
+                - Planned
+                - Restoring
+                - Completing
+                - Undoing
+                nullable: true
+                type: string
+            type: object
+        required:
+        - spec
+        title: EtcdRestore
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+# Source: nico/templates/crds.yaml
+# Generated by `nico crds`. Do not edit.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
   name: kubernetesclusters.nico.homystack.com
 spec:
   group: nico.homystack.com
@@ -84,6 +443,85 @@ spec:
                   the cluster is deleted. Nothing is changed until `nico adopt` has confirmed the adoption.
                   This field cannot be changed.
                 type: boolean
+              backup:
+                description: |-
+                  Backups of etcd: on a schedule, before a Kubernetes upgrade, and before the cluster is deleted.
+                  Without this field, backups are taken only on request.
+                nullable: true
+                properties:
+                  interval:
+                    default: 21600s
+                    description: >-
+                      Time between scheduled backups, at least one minute. `0s` switches the schedule
+                      off.
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                    type: string
+                  keep:
+                    default: 28
+                    description: "Number of successful backups to keep for each trigger: schedule, upgrade, deletion and manual."
+                    format: int32
+                    maximum: 1000.0
+                    minimum: 1.0
+                    type: integer
+                  keyRef:
+                    description: |-
+                      Secret with the age keys that encrypt the backups. The name of each key must end with `.agekey`.
+                      Defaults to the Secret `nico-backup-key`, which NICO creates and never deletes.
+                    nullable: true
+                    properties:
+                      name:
+                        description: Name of the referenced object, which must be in the same namespace.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  s3:
+                    description: >-
+                      An S3 bucket for the backups. By default, they are in the operator's backup
+                      directory.
+                    nullable: true
+                    properties:
+                      bucket:
+                        description: Name of the bucket, which must exist.
+                        maxLength: 63
+                        minLength: 3
+                        pattern: ^[A-Za-z0-9._-]+$
+                        type: string
+                      credentialsRef:
+                        description: Secret with the keys `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`.
+                        properties:
+                          name:
+                            description: Name of the referenced object, which must be in the same namespace.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      endpoint:
+                        description: URL of the server. Defaults to that of Amazon S3.
+                        maxLength: 2048
+                        nullable: true
+                        pattern: ^https?://[^\s@]+$
+                        type: string
+                      prefix:
+                        description: Directory in the bucket. The backups are in `PREFIX/NAMESPACE/CLUSTER`.
+                        maxLength: 512
+                        nullable: true
+                        type: string
+                      region:
+                        description: Region of the bucket. Defaults to `us-east-1`.
+                        maxLength: 64
+                        nullable: true
+                        pattern: ^[A-Za-z0-9._-]+$
+                        type: string
+                    required:
+                    - bucket
+                    - credentialsRef
+                    type: object
+                type: object
               configurationSubdir:
                 description: >-
                   Directory in the repository that contains `flake.nix`. Must be a relative path
@@ -572,7 +1010,7 @@ spec:
                 description: |-
                   Conditions `Ready`, `MachinesSelected`, `SourceResolved`, `ControlPlaneReady`,
                   `DataPlaneReady`, `KubeconfigAvailable`, `NodesHealthy`, `EtcdHealthy`, `RollingOut`,
-                  `Paused`.
+                  `Paused`, and `BackedUp` if the spec has `backup`.
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API
@@ -799,6 +1237,26 @@ spec:
                   to work.
                 nullable: true
                 type: string
+              lastBackup:
+                description: The last successful backup of etcd.
+                nullable: true
+                properties:
+                  name:
+                    description: Name of the EtcdBackup.
+                    type: string
+                  size:
+                    description: The size of its file in bytes.
+                    format: int64
+                    type: integer
+                  time:
+                    description: Time at which its snapshot was started.
+                    format: date-time
+                    type: string
+                required:
+                - name
+                - size
+                - time
+                type: object
               machinesWithoutNode:
                 description: |-
                   Control plane machines that register no Node, such as k0s controllers without a worker. Their
@@ -821,6 +1279,20 @@ spec:
                 - Deleting
                 nullable: true
                 type: string
+              restore:
+                description: The restore of etcd that is running.
+                nullable: true
+                properties:
+                  name:
+                    description: Name of the EtcdRestore. No rollout, join or removal starts until it has ended.
+                    type: string
+                  waitsFor:
+                    description: The activation that the first node still waits for. Absent if there is none.
+                    nullable: true
+                    type: string
+                required:
+                - name
+                type: object
               revision:
                 description: The revision that every node runs.
                 nullable: true
@@ -1987,11 +2459,17 @@ rules:
   - apiGroups: [nico.homystack.com]
     resources: [kubernetesclusters]
     verbs: [get, list, watch, patch]
+  - apiGroups: [nico.homystack.com]
+    resources: [etcdbackups]
+    verbs: [get, list, watch, create, delete]
+  - apiGroups: [nico.homystack.com]
+    resources: [etcdrestores]
+    verbs: [get, list, watch, patch]
   - apiGroups: [nio.homystack.com]
     resources: [machines/status, nixosconfigurations/status, machineoperations/status]
     verbs: [patch]
   - apiGroups: [nico.homystack.com]
-    resources: [kubernetesclusters/status]
+    resources: [kubernetesclusters/status, etcdbackups/status, etcdrestores/status]
     verbs: [patch]
   # Required to set owner references with blockOwnerDeletion.
   - apiGroups: [nico.homystack.com]
@@ -2005,8 +2483,8 @@ rules:
     resources: [customresourcedefinitions]
     resourceNames: [kubernetesclusters.nico.homystack.com]
     verbs: [get]
-  # SSH keys, Git credentials and additional files are read; join tokens, kubeconfigs and pinned
-  # host keys are written.
+  # SSH keys, Git credentials and additional files are read; join tokens, kubeconfigs, pinned
+  # host keys and the key of backups are written.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get, list, watch, create, patch, delete]
@@ -2145,9 +2623,12 @@ spec:
           volumeMounts:
             - {name: store, mountPath: /nix}
             - {name: mirrors, mountPath: /var/lib/nico}
+            - {name: backups, mountPath: /var/lib/nico-backups}
             - {name: tmp, mountPath: /tmp}
             - {name: token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       volumes:
+        - name: backups
+          emptyDir: {}
         - name: mirrors
           emptyDir: {}
         - name: store

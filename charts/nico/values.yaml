@@ -27,13 +27,16 @@ nixConfig:
   min-free: 5G
   max-free: 15G
 
-# Both volumes are caches and default to an emptyDir. `persistent` creates a PersistentVolumeClaim with that
+# The first two volumes are caches and default to an emptyDir. `persistent` creates a PersistentVolumeClaim with that
 # size and class, which avoids downloads after a restart but allows only one replica.
 volumes:
   # The Nix store.
   store: {persistent: false, size: 50Gi, storageClass: ""}
   # Mirrors of Git repositories.
   mirrors: {persistent: false, size: 5Gi, storageClass: ""}
+  # The etcd backups of clusters without `spec.backup.s3`. They fail unless this volume is persistent. Its claim is
+  # kept when the chart is uninstalled.
+  backups: {persistent: false, size: 20Gi, storageClass: ""}
 
 # Resources for the Prometheus Operator. Set the labels that your Prometheus selects.
 serviceMonitor:

@@ -42,6 +42,10 @@ pub const ALL: &[Accident] = {
         ),
         accident("machines --all", &[Machines]),
         accident("crd machineoperations.nio.homystack.com", &[Definitions]),
+        accident(
+            "crd etcdbackups.nico.homystack.com etcdrestores.nico.homystack.com",
+            &[Definitions],
+        ),
         accident("crd nixosconfigurations.nio.homystack.com", &[Definitions]),
         accident("crd machines.nio.homystack.com", &[Definitions, Machines]),
         accident(

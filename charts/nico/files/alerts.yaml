@@ -43,6 +43,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Machines are unreachable. See `nico machines --not-ready -n {{ $labels.namespace }}`."
+      - alert: NicoBackupFailing
+        expr: max by (namespace, cluster) (nico_etcd_backup_failing) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The etcd backups of {{ $labels.namespace }}/{{ $labels.cluster }} fail or are overdue. See `nico etcd backups`."
       - alert: NicoKubeconfigExpiring
         expr: max by (namespace, cluster) (nico_kubeconfig_expiry_timestamp_seconds) - time() < 14 * 86400
         for: 1h

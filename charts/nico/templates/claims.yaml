@@ -9,6 +9,9 @@ kind: PersistentVolumeClaim
 metadata:
   name: nico-{{ $name }}
   namespace: {{ $.Release.Namespace | quote }}
+  {{- if eq $name "backups" }}
+  annotations: {helm.sh/resource-policy: keep}
+  {{- end }}
 spec:
   accessModes: [ReadWriteOnce]
   {{- with $volume.storageClass }}

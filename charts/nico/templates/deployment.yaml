@@ -49,6 +49,10 @@ spec:
             - name: NICO_BOOT_NAMESPACE
               value: {{ .Values.netboot.namespace | default .Release.Namespace | quote }}
             {{- end }}
+            {{- if .Values.volumes.backups.persistent }}
+            - name: NICO_BACKUP_DIRECTORY
+              value: /var/lib/nico-backups
+            {{- end }}
             {{- range $name, $value := .Values.env }}
             {{- if has $name (list "NICO_IDENTITY" "NICO_NAMESPACE" "NICO_NETBOOT" "NICO_BOOT_NAMESPACE" "NIX_CONFIG" "NIO_BASE_CONFIG_PATH" "METRICS_PORT" "HEALTH_CHECK_PORT") }}
             {{- fail (printf "env.%s is set by the chart" $name) }}
@@ -78,6 +82,7 @@ spec:
           volumeMounts:
             - {name: store, mountPath: /nix}
             - {name: mirrors, mountPath: /var/lib/nico}
+            - {name: backups, mountPath: /var/lib/nico-backups}
             - {name: tmp, mountPath: /tmp}
             - {name: token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}

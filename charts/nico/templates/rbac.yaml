@@ -19,11 +19,17 @@ rules:
   - apiGroups: [nico.homystack.com]
     resources: [kubernetesclusters]
     verbs: [get, list, watch, patch]
+  - apiGroups: [nico.homystack.com]
+    resources: [etcdbackups]
+    verbs: [get, list, watch, create, delete]
+  - apiGroups: [nico.homystack.com]
+    resources: [etcdrestores]
+    verbs: [get, list, watch, patch]
   - apiGroups: [nio.homystack.com]
     resources: [machines/status, nixosconfigurations/status, machineoperations/status]
     verbs: [patch]
   - apiGroups: [nico.homystack.com]
-    resources: [kubernetesclusters/status]
+    resources: [kubernetesclusters/status, etcdbackups/status, etcdrestores/status]
     verbs: [patch]
   # Required to set owner references with blockOwnerDeletion.
   - apiGroups: [nico.homystack.com]
@@ -37,8 +43,8 @@ rules:
     resources: [customresourcedefinitions]
     resourceNames: [kubernetesclusters.nico.homystack.com]
     verbs: [get]
-  # SSH keys, Git credentials and additional files are read; join tokens, kubeconfigs and pinned
-  # host keys are written.
+  # SSH keys, Git credentials and additional files are read; join tokens, kubeconfigs, pinned
+  # host keys and the key of backups are written.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get, list, watch, create, patch, delete]

@@ -26,6 +26,7 @@ mod crds;
 #[cfg(feature = "gitops")]
 mod diff;
 mod duration;
+mod etcd;
 #[cfg(feature = "dev")]
 mod faults;
 mod features;
@@ -108,7 +109,8 @@ enum Command {
     Restore(backup::RestoreArguments),
     /// Run the operator against an existing management cluster.
     ///
-    /// Runs the controllers for Machines, NixosConfigurations, MachineOperations and KubernetesClusters.
+    /// Runs the controllers for Machines, NixosConfigurations, MachineOperations, KubernetesClusters, EtcdBackups and
+    /// EtcdRestores.
     Operator(Box<operator::Arguments>),
     Status(status::Arguments),
     /// Pause a cluster, so that NICO changes none of its machines.
@@ -121,6 +123,7 @@ enum Command {
     Reconcile(clusters::reconcile::Arguments),
     History(clusters::history::Arguments),
     Rollback(clusters::rollback::Arguments),
+    Etcd(Box<etcd::Arguments>),
     Delete(clusters::delete::Arguments),
     Adopt(Box<clusters::adopt::Arguments>),
     Release(clusters::release::Arguments),
@@ -228,6 +231,7 @@ pub fn nico() -> ExitCode {
         Command::Reconcile(arguments) => block_on(clusters::reconcile::run(arguments)).map(done),
         Command::History(arguments) => block_on(clusters::history::run(arguments)).map(done),
         Command::Rollback(arguments) => block_on(clusters::rollback::run(arguments)).map(done),
+        Command::Etcd(arguments) => block_on(etcd::run(*arguments)).map(done),
         Command::Delete(arguments) => block_on(clusters::delete::run(arguments)).map(done),
         Command::Adopt(arguments) => block_on(clusters::adopt::run(*arguments)).map(done),
         Command::Release(arguments) => block_on(clusters::release::run(arguments)).map(done),

@@ -233,6 +233,10 @@ async fn control(
         metrics.clusters,
         evaluate,
     );
+    let backups = async {
+        nico_backups::run(context.clone(), arguments.backups()).await;
+        Ok(())
+    };
     let netboot = async {
         if let Some(netboot) = netboot {
             netboot.run(context.clone()).await;
@@ -254,6 +258,7 @@ async fn control(
     tokio::try_join!(
         async { machines.await.context("the machine controllers failed") },
         async { clusters.await.context("the cluster controller failed") },
+        backups,
         sync,
         netboot,
     )?;

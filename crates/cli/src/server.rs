@@ -200,6 +200,7 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
     settings
         .base_config_path
         .get_or_insert_with(|| folder.work());
+    (settings.backup_directory).get_or_insert_with(|| folder.etcd_backups());
     // The folder is locked, so the one before has ended, and its Lease need not run out.
     settings
         .process

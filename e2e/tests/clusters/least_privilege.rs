@@ -8,8 +8,8 @@ use nico_e2e::{Lab, asked_for, rights_of, skipped};
 use nico_sandbox::FIVE_HOSTS;
 use tempfile::TempDir;
 
-const RBAC: &str = include_str!("../../../deploy/rbac.yaml");
-const NAMESPACE: &str = "nico-system";
+pub const RBAC: &str = include_str!("../../../deploy/rbac.yaml");
+pub const NAMESPACE: &str = "nico-system";
 const OPERATOR: &str = "nico-operator";
 
 /// An operation that the operator can only report on.
@@ -18,6 +18,8 @@ kind: MachineOperation
 metadata: {name: reboot}
 spec: {machineRef: {name: absent}, type: Reboot}
 ";
+
+const BACKUPS: &str = "for backups and restores, which `recovery` runs with these rights";
 
 /// What the operator may do though it does not in this test, and why it needs it.
 const UNSEEN: &[(&str, &str)] = &[
@@ -33,6 +35,13 @@ const UNSEEN: &[(&str, &str)] = &[
         "delete machineoperations.nio.homystack.com",
         "a finished operation is deleted after a day",
     ),
+    ("create etcdbackups.nico.homystack.com", BACKUPS),
+    ("delete etcdbackups.nico.homystack.com", BACKUPS),
+    ("get etcdbackups.nico.homystack.com", BACKUPS),
+    ("patch etcdbackups/status.nico.homystack.com", BACKUPS),
+    ("get etcdrestores.nico.homystack.com", BACKUPS),
+    ("patch etcdrestores.nico.homystack.com", BACKUPS),
+    ("patch etcdrestores/status.nico.homystack.com", BACKUPS),
     (
         "update kubernetesclusters/finalizers.nico.homystack.com",
         "asked for by servers with the admission plugin OwnerReferencesPermissionEnforcement",
@@ -105,7 +114,7 @@ async fn the_operator_does_its_work_with_the_rights_that_it_is_given_and_needs_a
 }
 
 /// A kubeconfig with a token of the operator's ServiceAccount.
-async fn operator_kubeconfig(lab: &Lab) -> Result<std::path::PathBuf> {
+pub async fn operator_kubeconfig(lab: &Lab) -> Result<std::path::PathBuf> {
     let create = ["create", "token", OPERATOR, "--namespace", NAMESPACE];
     let token = lab.kubectl(&create).await?;
     let mut kubeconfig = Kubeconfig::read_from(lab.stack.kubeconfig())?;

@@ -11,5 +11,6 @@ mod examples;
 mod health_command;
 mod least_privilege;
 mod real_k3s;
+mod recovery;
 mod renaming;
 mod status_command;

@@ -15,6 +15,7 @@ tests:
       - {series: 'nio_machines_total', values: 5x120}
       - {series: 'nio_machines_discoverable', values: 4x5 5x115}
       - {series: 'nico_kubeconfig_expiry_timestamp_seconds', values: 31536000x120}
+      - {series: 'nico_etcd_backup_failing', values: 1x10 0x110}
     promql_expr_test:
       - expr: max by (alertname) (max_over_time(ALERTS{alertstate="firing"}[2h]))
         eval_time: 2h
@@ -32,6 +33,7 @@ tests:
       - {series: 'nio_machines_total', values: 5x120}
       - {series: 'nio_machines_discoverable', values: 4x120}
       - {series: 'nico_kubeconfig_expiry_timestamp_seconds', values: 604800x120}
+      - {series: 'nico_etcd_backup_failing', values: 1x120}
     promql_expr_test:
       - expr: max by (alertname) (max_over_time(ALERTS{alertstate="firing"}[2h]))
         eval_time: 2h
@@ -43,3 +45,4 @@ tests:
           - {labels: '{alertname="NicoRolloutStalled"}', value: 1}
           - {labels: '{alertname="NicoMachinesUnreachable"}', value: 1}
           - {labels: '{alertname="NicoKubeconfigExpiring"}', value: 1}
+          - {labels: '{alertname="NicoBackupFailing"}', value: 1}

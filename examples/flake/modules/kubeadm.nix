@@ -68,12 +68,14 @@ in
   # The Pod network. To install another CNI plugin, remove this line.
   imports = [ (import ./kubeadm/flannel.nix { inherit kubernetes podSubnet; }) ];
 
-  # NICO runs kubeadm and kubectl to create join credentials.
+  # NICO runs kubeadm and kubectl to create join credentials, and etcd's tools to restore a backup.
   environment.systemPackages = [
     kubernetes
     pkgs.cri-tools
-  ];
+  ]
+  ++ lib.optional isControlPlane pkgs.etcd;
   environment.etc = builtins.mapAttrs (_: text: { inherit text; }) configuration.etc // {
+    "nico/kubernetes/init" = executable ./kubeadm/init.sh;
     "nico/kubernetes/needs-join" = executable ./kubeadm/needs-join.sh;
     "nico/kubernetes/join" = executable ./kubeadm/join.sh;
   };

@@ -6,7 +6,7 @@ use kube::api::{DeleteParams, Preconditions};
 use kube::core::NamespaceResourceScope;
 use kube::runtime::wait::{await_condition, conditions};
 use kube::{Resource, ResourceExt};
-use nico_api::{NixosConfiguration, labels};
+use nico_api::{KubernetesCluster, NixosConfiguration, labels};
 use nico_enrolment::edits::{self, Editable};
 
 use super::{Object, announce, check_absent_from_git, release};
@@ -31,6 +31,9 @@ pub(crate) struct Arguments {
     /// Delete a NixosConfiguration without resetting its host. Use this if the host is permanently lost.
     #[arg(long)]
     force: bool,
+    /// Delete a cluster without the backup that its spec asks for. This also releases a deletion that waits for one.
+    #[arg(long)]
+    skip_backup: bool,
     /// Skip the confirmation prompt.
     #[arg(long, short)]
     yes: bool,
@@ -69,12 +72,20 @@ async fn cluster(arguments: &Arguments, name: &str) -> anyhow::Result<()> {
                 machines.join(", ")
             ));
         }
+        if cluster.spec.backup.is_some() && !arguments.skip_backup {
+            consequences
+                .push("etcd is backed up first, and the cluster's backups are kept.".to_owned());
+        }
         consequences.extend(check_absent_from_git(&management, &cluster).await?);
         announce(
             &consequences,
             &format!("Delete cluster {name}?"),
             arguments.yes,
         )?;
+    }
+    if arguments.skip_backup {
+        let api = management.api::<KubernetesCluster>();
+        edits::annotate(&api, name, labels::SKIP_BACKUP, "true").await?;
     }
     delete(
         &management,

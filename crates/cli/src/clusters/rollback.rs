@@ -71,7 +71,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     {
         bail!(
             "cannot roll back {name}: commit {} would downgrade Kubernetes from {from} to {to}, which may corrupt \
-             etcd's data; push a fix instead, or take an etcd snapshot and add --allow-downgrade",
+             etcd's data; push a fix instead, or run `nico etcd backup {name}` and add --allow-downgrade",
             short(&proposal.target.commit)
         );
     }

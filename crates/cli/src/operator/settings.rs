@@ -26,6 +26,10 @@ pub(crate) struct Arguments {
     /// in the data directory of `nico server`.
     #[arg(long, env = "NIO_BASE_CONFIG_PATH", value_name = "DIR")]
     pub(crate) base_config_path: Option<PathBuf>,
+    /// Directory for the etcd backups of clusters without `spec.backup.s3`. Defaults to `etcd-backups` in the data
+    /// directory of `nico server`. `nico operator` has no default.
+    #[arg(long, env = "NICO_BACKUP_DIRECTORY", value_name = "DIR")]
+    pub(crate) backup_directory: Option<PathBuf>,
     /// Interval between probes of a machine.
     #[arg(long, env = "NIO_MACHINE_DISCOVERY_INTERVAL", value_name = "TIME", default_value = "60s", value_parser = duration)]
     machine_discovery_interval: Duration,
@@ -123,6 +127,14 @@ impl Arguments {
             allow_cross_namespace_secrets: self.allow_cross_namespace_secrets,
             source_interval: self.config_reconcile_interval,
             ..Default::default()
+        }
+    }
+
+    /// What concerns backups and restores.
+    pub(crate) fn backups(&self) -> nico_backups::Settings {
+        nico_backups::Settings {
+            directory: self.backup_directory.clone(),
+            allow_cross_namespace_secrets: self.allow_cross_namespace_secrets,
         }
     }
 

@@ -3,7 +3,10 @@
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt;
 
-use crate::{GitSync, KubernetesCluster, Machine, MachineOperation, NixosConfiguration};
+use crate::{
+    EtcdBackup, EtcdRestore, GitSync, KubernetesCluster, Machine, MachineOperation,
+    NixosConfiguration,
+};
 
 /// Returns every CustomResourceDefinition with its file name under `crds/`.
 pub fn all() -> Vec<(&'static str, CustomResourceDefinition)> {
@@ -12,6 +15,8 @@ pub fn all() -> Vec<(&'static str, CustomResourceDefinition)> {
         ("nixosconfiguration.yaml", NixosConfiguration::crd()),
         ("kubernetescluster.yaml", KubernetesCluster::crd()),
         ("machineoperation.yaml", MachineOperation::crd()),
+        ("etcdbackup.yaml", EtcdBackup::crd()),
+        ("etcdrestore.yaml", EtcdRestore::crd()),
     ]
 }
 
@@ -80,7 +85,7 @@ mod tests {
             .collect();
         assert_eq!(
             short_names,
-            ["mach", "nixconf", "kcluster,k8scluster", "machop"]
+            ["mach", "nixconf", "kcluster,k8scluster", "machop", "", ""]
         );
         for (_, crd) in all() {
             assert!(
@@ -96,8 +101,8 @@ mod tests {
 
     #[test]
     fn defaults_of_the_specs_are_in_the_schema() {
-        let [machine, configuration, cluster, _] = &all()[..] else {
-            panic!("four kinds")
+        let [machine, configuration, cluster, ..] = &all()[..] else {
+            panic!("fewer than three kinds")
         };
         let machine = &schema(&machine.1)["properties"]["spec"]["properties"];
         assert_eq!(

@@ -45,7 +45,8 @@ pub const NONDISRUPTIVE_GENERATION: &str = "nico.homystack.com/nondisruptive-gen
 pub const SKIP_BOOT_CHECK: &str = "nio.homystack.com/skip-boot-check";
 
 /// Annotation with the value `true` on a MachineOperation: the node can be disrupted safely. The
-/// cluster controller sets it. A user can set it to skip the disruption check.
+/// cluster controller sets it. A user can set it to skip the disruption check. On an EtcdRestore, a user sets
+/// it to the object's UID to approve the plan.
 pub const APPROVED: &str = "nico.homystack.com/approved";
 
 /// Annotation on a cluster's NixosConfiguration or on an approved MachineOperation: the time (RFC 3339) until
@@ -126,6 +127,14 @@ pub const REMOVAL_APPROVED: &str = "nico.homystack.com/removal-approved";
 /// erasing the disk again after that full install failed or its outcome is unknown.
 pub const REPEAT_FULL_INSTALL: &str = "nio.homystack.com/repeat-full-install";
 
+/// Annotation on a control plane Machine during and after an EtcdRestore: its [`Mark`](crate::etcd_restore::Mark),
+/// as JSON. It is removed once the host may take part in its cluster again. A label with the same name and the value
+/// `true` accompanies it.
+pub const RESTORE: &str = "nico.homystack.com/restore";
+
+/// Annotation with the value `true` on a KubernetesCluster: its deletion does not wait for a backup.
+pub const SKIP_BACKUP: &str = "nico.homystack.com/skip-backup";
+
 /// Label with the value [`PENDING`] on a Machine that has been enrolled but not yet accepted.
 pub const ENROLMENT: &str = "nico.homystack.com/enrolment";
 
@@ -169,6 +178,12 @@ pub const CONFIGURATION_FINALIZER: &str = "nio.homystack.com/remove";
 
 /// Finalizer on a KubernetesCluster: releases all machines.
 pub const CLUSTER_FINALIZER: &str = "nico.homystack.com/cluster";
+
+/// Finalizer on a running EtcdRestore: returns the nodes to their old data.
+pub const RESTORE_FINALIZER: &str = "nico.homystack.com/restore";
+
+/// Field manager of the EtcdBackup and EtcdRestore controllers.
+pub const BACKUP_CONTROLLER: &str = "nico-backup-controller";
 
 /// Field manager of the Machine controller.
 pub const MACHINE_CONTROLLER: &str = "nio-machine-controller";

@@ -7,6 +7,7 @@
 //! - [`nixos_configuration`]: `NixosConfiguration`, a NixOS flake output applied to one Machine
 //! - [`machine_operation`]: `MachineOperation`, a one-time operation on a Machine
 //! - [`kubernetes_cluster`]: `KubernetesCluster`, a workload cluster that runs on Machines
+//! - [`etcd_backup`], [`etcd_restore`]: `EtcdBackup` and `EtcdRestore`, for the etcd of such a cluster
 //! - [`git_sync`]: `GitSync`, a directory of manifests that `nico server` keeps applied
 //! - [`condition`], [`reason`]: Kubernetes conditions and their reasons
 //! - [`labels`], [`names`], [`references`]: labels, annotations, validated names, object references
@@ -16,6 +17,8 @@
 
 pub mod condition;
 pub mod crds;
+pub mod etcd_backup;
+pub mod etcd_restore;
 pub mod git_sync;
 pub mod kubernetes_cluster;
 pub mod labels;
@@ -29,6 +32,8 @@ pub mod reason;
 pub mod references;
 mod schema;
 
+pub use etcd_backup::{EtcdBackup, EtcdBackupSpec, EtcdBackupStatus};
+pub use etcd_restore::{EtcdRestore, EtcdRestoreSpec, EtcdRestoreStatus};
 pub use git_sync::{GitSync, GitSyncSpec, GitSyncStatus};
 pub use kubernetes_cluster::{KubernetesCluster, KubernetesClusterSpec, KubernetesClusterStatus};
 pub use machine::{JumpHost, Machine, MachineSpec, MachineStatus};

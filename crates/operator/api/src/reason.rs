@@ -198,6 +198,11 @@ reasons! {
         SecretsInNixStore = "The cluster's secrets are added to the flake's source, so they are in the world-readable Nix store.",
         SshKeyOnMachines = "NICO's private SSH key is delivered to the machines, because `spec.deliverSshKey` is not set.",
         MigrationPending = "The spec protects the cluster's secrets, but some machines have not been updated yet.",
+        BackupSucceeded = "The last backup of etcd has succeeded.",
+        NoBackupYet = "The first backup of etcd has not been taken yet.",
+        BackupFailed = "The last backup of etcd has failed. It is retried.",
+        BackupOverdue = "No backup of etcd has succeeded for twice `backup.interval`.",
+        Restoring = "An EtcdRestore is rebuilding the control plane.",
         Deleting = "The cluster is being deleted.",
         InternalError = "The operator encountered an unexpected state.",
     }
@@ -220,6 +225,7 @@ reasons! {
         EtcdMemberInUse = "A MachineOperation would remove the etcd member of a machine that is still part of the cluster.",
         MaxUnavailable = "The number of unavailable workers has reached `rollout.maxUnavailableWorkers`.",
         VersionSkew = "A control plane node must be upgraded before a machine with a newer Kubernetes version can join.",
+        BackupFirst = "etcd has to be backed up before a control plane node gets a newer Kubernetes version.",
         Draining = "Pods are being evicted from the node.",
         DrainBlocked = "A Pod cannot be evicted, for example because of a PodDisruptionBudget.",
         Activating = "The machine is activating a new system.",
@@ -255,6 +261,7 @@ impl BlockerReason {
             | Self::MachinesMissing
             | Self::EtcdMemberInUse
             | Self::VersionSkew
+            | Self::BackupFirst
             | Self::Draining
             | Self::DrainBlocked => BlockerClass::Waiting,
             Self::StateUnknown

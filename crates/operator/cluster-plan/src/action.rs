@@ -5,7 +5,7 @@ mod description;
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::names::MachineName;
-use nico_api::{MachineOperation, NixosConfiguration};
+use nico_api::{EtcdBackup, MachineOperation, NixosConfiguration};
 
 use crate::kubeconfig::Kubeconfig;
 use crate::observed::ObjectVersion;
@@ -247,6 +247,8 @@ pub enum Action {
         /// The Machine's observed resourceVersion.
         version: String,
     },
+    /// Creates an EtcdBackup.
+    RequestBackup(Box<EtcdBackup>),
     /// Creates the kubeconfig Secret.
     PublishKubeconfig(Kubeconfig),
     /// Replaces the kubeconfig in its Secret, unless the Secret has changed since it was read.

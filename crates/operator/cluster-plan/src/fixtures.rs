@@ -167,6 +167,8 @@ impl World {
                 just_failed: std::collections::BTreeSet::new(),
                 worker_inspections: BTreeMap::new(),
                 examinations: BTreeMap::new(),
+                backups: vec![],
+                restore: None,
                 evaluation: crate::observed::FlakeEvaluation::Passed,
                 operations: vec![],
             },

@@ -15,7 +15,8 @@ use nico_api::kubernetes_cluster::conditions::NODES_HEALTHY;
 use nico_api::names::{CommitId, GitUrl, MachineName};
 use nico_api::reason::ClusterReason;
 use nico_api::{
-    KubernetesCluster, Machine, MachineOperation, NixosConfiguration, condition, labels,
+    EtcdBackup, EtcdRestore, KubernetesCluster, Machine, MachineOperation, NixosConfiguration,
+    condition, labels,
 };
 use nico_distribution::Inspection;
 
@@ -85,6 +86,10 @@ pub struct Observed {
     pub examinations: BTreeMap<MachineName, components::Examination>,
     /// The MachineOperations of the namespace, oldest first.
     pub operations: Vec<MachineOperation>,
+    /// The cluster's EtcdBackups, oldest first.
+    pub backups: Vec<EtcdBackup>,
+    /// The cluster's EtcdRestore that is running.
+    pub restore: Option<EtcdRestore>,
 }
 
 /// The state of the operator's evaluation of a flake.

@@ -19,6 +19,7 @@
 //! - [`rollout`]: the next steps of a rollout; [`annotations`]: the annotations that store a rollout's
 //!   progress; [`attempt`]: the hash that identifies a rollout
 //! - [`rollback`]: the pin to an earlier commit
+//! - `backups`: when etcd is backed up; `restore`: the cluster's part in a restore
 //! - [`deletion`]: the deletion of a cluster; `recreation`: configurations that someone else has deleted
 //! - [`actions`]: the ordered actions; `moves`, `operations`: those of the rollout; `requeue`: the next reconcile
 //! - [`history`]: the last rollout; [`status`]: the new status
@@ -30,6 +31,7 @@ pub mod adoption;
 pub mod annotations;
 mod assessment;
 mod attempt;
+mod backups;
 pub mod baseline;
 pub mod cluster_init;
 pub mod configuration;
@@ -60,6 +62,7 @@ pub mod readiness;
 mod recreation;
 pub mod renewal;
 mod requeue;
+mod restore;
 mod revision;
 pub mod rollback;
 pub mod rollout;
@@ -136,7 +139,7 @@ impl Plan {
 pub fn plan(observed: &Observed, intervals: &Intervals, now: Timestamp) -> Plan {
     let inventory = Inventory::of(observed);
     if observed.cluster.metadata.deletion_timestamp.is_some() {
-        let deletion = deletion::next(&inventory);
+        let deletion = deletion::next(&inventory, now);
         return Plan {
             status: status::while_deleting(observed, &deletion, now),
             actions: match has_finalizer(observed) {

@@ -3,23 +3,26 @@
 mod errors;
 
 use std::collections::HashMap;
+use std::fmt::Debug;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures::StreamExt;
+use futures::stream::BoxStream;
 use k8s_openapi::api::core::v1::Secret;
 use kube::core::{DeserializeGuard, PartialObjectMeta};
 use kube::runtime::controller::{Action, Config as ControllerConfig, Controller};
 use kube::runtime::reflector::{ObjectRef, store};
 use kube::runtime::watcher::Config;
 use kube::runtime::{WatchStreamExt, reflector, watcher};
-use kube::{Api, ResourceExt};
-use nico_api::{MachineOperation, labels};
+use kube::{Api, Client, Resource, ResourceExt};
+use nico_api::{EtcdBackup, EtcdRestore, MachineOperation, labels};
 use nico_runtime::causes::chain;
 use nico_runtime::context::Context;
 use nico_runtime::paging::small_pages;
 use nico_runtime::shutdown::before_sync;
 use nico_runtime::unreadable::Unreadable;
 use nico_ssh::Access;
+use serde::de::DeserializeOwned;
 use tokio::sync::OnceCell;
 
 use crate::evaluations::{Evaluations, Evaluator};
@@ -115,15 +118,9 @@ async fn control(
     )
     .default_backoff()
     .touched_objects();
-    let operation_changes = watcher(
-        Api::<DeserializeGuard<MachineOperation>>::all(client.clone()),
-        Config::default(),
-    )
-    .default_backoff()
-    .touched_objects()
-    // Drop watch errors: if the MachineOperation CRD is not installed, this watch fails continuously, and
-    // each error would delay all other triggers.
-    .filter(|change| std::future::ready(change.is_ok()));
+    let operation_changes = changes_of::<MachineOperation>(&client);
+    let backup_changes = changes_of::<EtcdBackup>(&client);
+    let restore_changes = changes_of::<EtcdRestore>(&client);
 
     let controller = Controller::new(
         Api::<GuardedCluster>::all(client.clone()),
@@ -170,6 +167,12 @@ async fn control(
         .watches_stream(operation_changes, move |operation| {
             triggers::clusters_of_operation(&clusters_with_operations, &operation)
         })
+        .watches_stream(backup_changes, |backup| {
+            triggers::cluster_named(backup, |it| &it.spec.cluster_ref)
+        })
+        .watches_stream(restore_changes, |restore| {
+            triggers::cluster_named(restore, |it| &it.spec.cluster_ref)
+        })
         .graceful_shutdown_on(context.shutdown.clone().cancelled_owned())
         .run(reconcile, errors::error_policy, state)
         .take_until(stopped_before_sync)
@@ -185,6 +188,19 @@ async fn control(
     } else {
         Err(RunError::Ended)
     }
+}
+
+/// Watches a kind whose CRD may be missing. Its watch then fails continuously, and each error would delay all other
+/// triggers, so errors are dropped.
+fn changes_of<K>(client: &Client) -> BoxStream<'static, Result<DeserializeGuard<K>, watcher::Error>>
+where
+    K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + 'static,
+{
+    let events = watcher(Api::all(client.clone()), Config::default()).default_backoff();
+    let changes = events.touched_objects();
+    changes
+        .filter(|change| std::future::ready(change.is_ok()))
+        .boxed()
 }
 
 /// State that is shared between reconciles.

@@ -119,6 +119,7 @@ impl<'a> Executor<'a> {
     pub async fn perform(&self, action: &Action) -> Result<(), ExecuteError> {
         match action {
             Action::AddFinalizer => self.set_finalizer(true).await,
+            Action::RequestBackup(backup) => self.create_if_absent(&**backup).await,
             Action::RemoveFinalizer => self.set_finalizer(false).await,
             Action::EndRollback => self.end_rollback().await,
             Action::Adopt { orphan, ran } => self.adopt(orphan, *ran).await,

@@ -12,21 +12,23 @@ mod machines;
 mod secrets;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
-use kube::core::DeserializeGuard;
+use kube::core::{DeserializeGuard, NamespaceResourceScope};
 use kube::runtime::reflector::Store;
 use kube::{Api, Client, Resource, ResourceExt};
 use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason;
-use nico_api::{KubernetesCluster, Machine, MachineOperation};
+use nico_api::{EtcdBackup, EtcdRestore, KubernetesCluster, Machine, MachineOperation};
 use nico_cluster_plan::secrets::Secrets;
 use nico_distribution::Distribution;
 use nico_runtime::category::{Categorized, Category};
+use serde::de::DeserializeOwned;
 
 use crate::evaluations::Evaluations;
 use crate::examinations::{self, Examinations};
@@ -156,6 +158,13 @@ impl Observer {
         let orphans = ownership.orphans(found.iter().map(Resource::meta));
         let configurations = readable(found)?;
         let all = machines.values().map(AsRef::as_ref);
+        let (operations, mut backups, restores) = tokio::try_join!(
+            self.optional::<MachineOperation>(namespace),
+            self.optional::<EtcdBackup>(namespace),
+            self.optional::<EtcdRestore>(namespace),
+        )?;
+        backups.retain(|it| it.spec.cluster_ref.name == name);
+        backups.sort_by_key(EtcdBackup::time);
 
         let mut observed = Observed {
             is_deleted_indirectly: is_deleted && self.is_deleted_indirectly(namespace).await?,
@@ -187,7 +196,11 @@ impl Observer {
             worker_inspections: BTreeMap::new(),
             examinations: BTreeMap::new(),
             evaluation: FlakeEvaluation::Passed,
-            operations: self.operations(namespace).await?,
+            operations,
+            backups,
+            restore: restores
+                .into_iter()
+                .find(|it| it.spec.cluster_ref.name == name && it.is_running()),
             deleted_clusters,
             cluster,
             machines,
@@ -247,20 +260,26 @@ impl Observer {
         self.examinations.run(sources, subjects, is_baseline).await
     }
 
-    /// Lists the MachineOperations of the namespace, oldest first. The list is empty if their CRD
-    /// is not installed or not readable, as can happen right after NICO is upgraded.
-    async fn operations(&self, namespace: &str) -> Result<Vec<MachineOperation>, ObserveError> {
-        let api: Api<DeserializeGuard<MachineOperation>> =
-            Api::namespaced(self.client.clone(), namespace);
+    /// Lists the objects of the namespace, oldest first. The list is empty if their CRD is not installed or not
+    /// readable, as can happen right after NICO is upgraded.
+    async fn optional<K>(&self, namespace: &str) -> Result<Vec<K>, ObserveError>
+    where
+        K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
+            + Clone
+            + Debug
+            + DeserializeOwned,
+    {
+        let api: Api<DeserializeGuard<K>> = Api::namespaced(self.client.clone(), namespace);
         let list = match api.list(&ListParams::default()).await {
             Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => return Ok(vec![]),
             other => other.map_err(reading(format!(
-                "the MachineOperations in namespace {namespace}"
+                "the {}s in namespace {namespace}",
+                K::kind(&())
             )))?,
         };
-        let mut operations: Vec<_> = list.into_iter().filter_map(|it| it.0.ok()).collect();
-        operations.sort_by_key(ResourceExt::creation_timestamp);
-        Ok(operations)
+        let mut objects: Vec<_> = list.into_iter().filter_map(|it| it.0.ok()).collect();
+        objects.sort_by_key(ResourceExt::creation_timestamp);
+        Ok(objects)
     }
 
     async fn workload(

@@ -15,6 +15,7 @@ use kube::runtime::watcher;
 use kube::{Resource, ResourceExt};
 use nico_api::kubernetes_cluster::{Plane, conditions as kind};
 use nico_api::machine::conditions::NEEDS_CLEANUP;
+use nico_api::references::LocalReference;
 use nico_api::{
     KubernetesCluster, Machine, MachineOperation, NixosConfiguration, condition, labels,
 };
@@ -54,6 +55,15 @@ pub(crate) fn clusters_of_operation(
         .filter(|cluster| cluster.0.as_ref().is_ok_and(has_machine))
         .map(|cluster| ObjectRef::from_obj(cluster.as_ref()))
         .collect()
+}
+
+/// The cluster that an object refers to.
+pub(crate) fn cluster_named<K: ResourceExt>(
+    object: DeserializeGuard<K>,
+    reference: fn(&K) -> &LocalReference,
+) -> Option<ObjectRef<GuardedCluster>> {
+    let object = object.0.ok()?;
+    Some(ObjectRef::new(&reference(&object).name).within(&object.namespace()?))
 }
 
 /// Filters Machine events down to deletions and to changes that can affect a cluster. Heartbeats

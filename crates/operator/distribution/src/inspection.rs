@@ -150,12 +150,12 @@ pub fn says_needs_join(output: &str) -> bool {
 }
 
 /// Whether the output has the line `KEY: yes`.
-fn flag(output: &str, key: &'static str) -> bool {
+pub(crate) fn flag(output: &str, key: &'static str) -> bool {
     line(output, key, |word, _| Some(word == "yes")) == Ok(true)
 }
 
 /// Parses the last line of the form `KEY: WORD REST`.
-fn line<T>(
+pub(crate) fn line<T>(
     output: &str,
     key: &'static str,
     parse: impl FnOnce(&str, &str) -> Option<T>,

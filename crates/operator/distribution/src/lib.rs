@@ -5,6 +5,7 @@
 //! - [`Distribution`]: paths, units and packages
 //! - [`script`]: the operations on a host
 //! - [`Inspection`]: the state of a host's own API server and etcd member
+//! - [`Survey`]: the same, and its progress in a restore
 //! - [`JoinCredentials`]: the secrets that a control plane creates for a machine that joins
 
 mod credentials;
@@ -12,7 +13,9 @@ mod distribution;
 mod etcd_answers;
 mod inspection;
 pub mod script;
+mod survey;
 
 pub use credentials::{CredentialsError, JoinCredentials, JoinRole};
 pub use distribution::Distribution;
 pub use inspection::{ApiServer, Inspection, LocalEtcd, ParseError, Service, says_needs_join};
+pub use survey::{Stage, Survey, token};

@@ -21,15 +21,15 @@ use crate::login;
 const LEASES: &str = "coordination.k8s.io/leases/";
 const CONFIGURATIONS: &str = "nio.homystack.com/nixosconfigurations/";
 const OPERATIONS: &str = "nio.homystack.com/machineoperations/";
+const ETCD_RESTORES: &str = "nico.homystack.com/etcdrestores/";
 
-/// Prepares a backup to be restored: pauses the operator, and removes all logins, MachineOperations
-/// and requests to repeat a full install.
+/// Prepares a backup to be restored: pauses the operator, and removes all logins, MachineOperations,
+/// EtcdRestores and requests to repeat a full install.
 pub fn prepare(backup: &mut Backup) {
     let created = format!("{:.0}", backup.created());
     let logins = format!("/secrets/{}/{}", login::NAMESPACE, login::PREFIX);
-    backup
-        .entries
-        .retain(|entry| !entry.key.starts_with(&logins) && !entry.key.starts_with(OPERATIONS));
+    let dropped = [&*logins, OPERATIONS, ETCD_RESTORES];
+    (backup.entries).retain(|entry| !dropped.iter().any(|it| entry.key.starts_with(it)));
     let is_lease =
         |entry: &Stored| entry.key.starts_with(LEASES) && entry.key.ends_with(&format!("/{LEASE}"));
     if !backup.entries.iter().any(is_lease) {

@@ -115,7 +115,8 @@ impl Identity {
             .is_ok_and(|file| file.decrypt(std::iter::once(self.as_age())).is_ok())
     }
 
-    pub(crate) fn as_age(&self) -> &dyn age::Identity {
+    /// The key for the `age` crate, which decrypts streams.
+    pub fn as_age(&self) -> &dyn age::Identity {
         match &self.key {
             Key::Classic(key) => key,
             Key::PostQuantum(key) => &**key,

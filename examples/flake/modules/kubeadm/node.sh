@@ -76,7 +76,7 @@ run_or_resume() {
 }
 
 init() {
-    [ "$(cat $etc/first-command)" = init ] ||
+    [ "$(cat $etc/first-command)" = init ] || [ "$command" = restore ] ||
         fail "this node began to initialize a cluster and is now told to join one;" \
             "if it has no data that you need, run 'kubeadm reset' on it"
     write_configuration "$VERSION"
@@ -187,7 +187,9 @@ secrets="$configuration ${1:+$run/credentials}"
 trap 'rm -f $secrets' EXIT
 
 if [ -e $state/unfinished ] || [ ! -e /etc/kubernetes/kubelet.conf ]; then
-    if [ "$(cat $state/unfinished 2>/dev/null || cat $etc/first-command)" = init ]; then
+    command=$(cat $state/unfinished 2>/dev/null || cat $etc/first-command)
+    # In a restore, `kubeadm init` keeps the CAs and the etcd data that it finds.
+    if [ "$command" = init ] || [ "$command" = restore ]; then
         init
     elif [ "${1-}" = join ]; then
         join

@@ -188,6 +188,6 @@ printf '[Journal]\nStorage=volatile\nReadKMsg=no\nAudit=no\n' >/run/systemd/jour
 exec unshare --cgroup sh -c '
   mount -t cgroup2 cgroup2 /sys/fs/cgroup
   exec env container=nico \
-    SYSTEMD_UNIT_PATH=/etc/systemd/system:/run/systemd/system:/run/systemd/transient:"$0" \
+    SYSTEMD_UNIT_PATH=/etc/systemd/system.control:/etc/systemd/system:/run/systemd/system:/run/systemd/transient:"$0" \
     SYSTEMD_GENERATOR_PATH=/var/empty \
     /lib/systemd/systemd --system --unit=multi-user.target </dev/null' "$units"

@@ -23,7 +23,7 @@ use crate::k3s::proxy::Api;
 use crate::k3s::{K3sError, address, api_server, internal, io, log, node_name, server};
 
 const CONFIG: &str = "/etc/k0s/k0s.yaml";
-const ETCD_DATA: &str = "/var/lib/k0s/etcd";
+pub(super) const ETCD_DATA: &str = "/var/lib/k0s/etcd";
 const LOCAL_URL: &str = "https://localhost:6443";
 
 /// The delay with which k0s restarts a component.
@@ -103,6 +103,9 @@ async fn serve(
     };
     let authority = Authority::keep(pki, Kind::K0s).map_err(internal)?;
     write_credentials(&authority, settings)?;
+    // k0s unpacks its components here.
+    std::fs::create_dir_all("/var/lib/k0s/bin").map_err(io("unpack etcd"))?;
+    let _ = std::os::unix::fs::symlink("/usr/bin/etcd", "/var/lib/k0s/bin/etcd");
     let start = || {
         let cluster = cluster.as_ref().map(|(all, state)| (&**all, *state));
         Etcd::start(member, address, data, pki, &etcd::K0S, cluster).map_err(io("start etcd"))

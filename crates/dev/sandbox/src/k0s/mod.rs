@@ -6,7 +6,7 @@
 //! - [`controller`], [`worker`]: the two long-running commands
 //! - [`options`], [`config`], [`token`]: flags, `k0s.yaml` and join tokens, pure
 //! - [`join`]: both ends of the join API at port 9443, and of a kubelet's bootstrap
-//! - [`members`]: the `EtcdMember` objects
+//! - [`members`]: the `EtcdMember` objects; [`restore`]: `k0s restore`
 //! - [`status`]: the files by which other commands find a running k0s
 
 mod config;
@@ -14,6 +14,7 @@ mod controller;
 mod join;
 mod members;
 mod options;
+mod restore;
 mod status;
 mod token;
 mod worker;
@@ -85,6 +86,7 @@ async fn run(release: &str, arguments: &[String]) -> Result<(), K0sError> {
             command::run("sh", &["-c", include_str!("reset.sh")]).map_err(internal)?;
             Ok(())
         }
+        Command::Restore(archive) => restore::run(&archive),
         Command::Version => print(&format!("v{release}")),
     }
 }

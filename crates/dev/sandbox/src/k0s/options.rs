@@ -23,6 +23,7 @@ pub(super) enum Command {
     },
     Status,
     Reset,
+    Restore(PathBuf),
     Version,
 }
 
@@ -56,6 +57,9 @@ impl Command {
             ["token", "create", rest @ ..] => Self::create_token(&flags(rest, "expiry= role=")?),
             ["status"] => Ok(Self::Status),
             ["reset"] => Ok(Self::Reset),
+            ["restore", archive, rest @ ..] => {
+                flags(rest, "config-out=").map(|_| Self::Restore(archive.into()))
+            }
             ["version"] => Ok(Self::Version),
             _ => {
                 let command = words.first().copied().unwrap_or_default();

@@ -30,7 +30,7 @@ pub(super) enum Start {
 pub(super) struct Data {
     pub(super) root: PathBuf,
     pub(super) tls: PathBuf,
-    etcd: PathBuf,
+    pub(super) etcd: PathBuf,
     /// Identifies the token that encrypts the bootstrap data. k3s reads that from a copy of the database.
     pub(super) key: PathBuf,
     passwd: PathBuf,
@@ -56,6 +56,7 @@ impl Data {
         password: &str,
     ) -> Result<Start, K3sError> {
         self.move_removed_member_aside(options)?;
+        let _ = fs::remove_file(self.reset_flag());
         if self.etcd.join("member/wal").is_dir() {
             log::info("Managed etcd cluster bootstrap already complete and initialized");
             self.reconcile_password(password)?;
@@ -93,6 +94,15 @@ impl Data {
         log::info(
             "tombstone file has been detected, removing ${datadir}/server/db to rejoin the cluster",
         );
+        self.move_etcd_aside()
+    }
+
+    /// The file that records a reset, until the next ordinary start.
+    pub(super) fn reset_flag(&self) -> PathBuf {
+        self.root.join("db/reset-flag")
+    }
+
+    pub(super) fn move_etcd_aside(&self) -> Result<(), K3sError> {
         let backup = format!("etcd-old-{}", jiff::Timestamp::now().as_second());
         fs::rename(&self.etcd, self.etcd.with_file_name(backup)).map_err(io("move etcd's data"))
     }

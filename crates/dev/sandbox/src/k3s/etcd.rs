@@ -139,6 +139,26 @@ impl Etcd {
         layout: &Layout,
         cluster: Option<(&str, &str)>,
     ) -> std::io::Result<Self> {
+        let mut command = Self::command(name, address, data, tls, layout);
+        if let Some((members, state)) = cluster {
+            command
+                .arg(format!("--initial-cluster={members}"))
+                .arg(format!("--initial-cluster-state={state}"));
+        }
+        Self::spawn(&mut command)
+    }
+
+    /// Starts a member of k3s that has data, and removes all other members.
+    pub(super) fn start_alone(
+        name: &str,
+        address: IpAddr,
+        data: &Path,
+        tls: &Path,
+    ) -> std::io::Result<Self> {
+        Self::spawn(Self::command(name, address, data, tls, &K3S).arg("--force-new-cluster"))
+    }
+
+    fn command(name: &str, address: IpAddr, data: &Path, tls: &Path, layout: &Layout) -> Command {
         let mut client_urls = vec![LOCAL_URL.to_owned()];
         client_urls.extend(layout.is_exposed.then(|| url(address, CLIENT_PORT)));
         let advertised = &client_urls[client_urls.len() - 1];
@@ -164,11 +184,10 @@ impl Etcd {
                 .arg(format!("--{prefix}cert-file={}", paths.certificate))
                 .arg(format!("--{prefix}key-file={}", paths.key));
         }
-        if let Some((members, state)) = cluster {
-            command
-                .arg(format!("--initial-cluster={members}"))
-                .arg(format!("--initial-cluster-state={state}"));
-        }
+        command
+    }
+
+    fn spawn(command: &mut Command) -> std::io::Result<Self> {
         let mut child = command
             .stdin(Stdio::null())
             .stderr(Stdio::piped())
@@ -302,6 +321,13 @@ impl Gateway {
     pub(crate) async fn promote(&self, member: &Member) -> Result<(), Refused> {
         let request = json!({"ID": member.id.to_string()});
         self.ask::<Value>("cluster/member/promote", request).await?;
+        Ok(())
+    }
+
+    /// Changes the URL at which the others reach a member.
+    pub(super) async fn move_to(&self, member: &Member, peer_url: &str) -> Result<(), Refused> {
+        let request = json!({"ID": member.id.to_string(), "peerURLs": [peer_url]});
+        self.ask::<Value>("cluster/member/update", request).await?;
         Ok(())
     }
 

@@ -9,7 +9,7 @@
 //!
 //! - [`server`], [`agent`]: the course of the two commands
 //! - [`data`], [`etcd`], [`api_server`]: the parts of a server
-//! - [`rotation`]: another token for a running cluster
+//! - [`rotation`]: another token for a running cluster; [`reset`]: a lost quorum, and snapshots
 //! - [`options`], [`flags`], [`token`], [`membership`]: the decisions, pure; [`address`]: where a node is found
 //! - [`supervisor`], with [`listener`] and [`proxy`]: what a server serves at its ports
 //! - [`nodes`]: what the leading server does with Nodes
@@ -33,13 +33,14 @@ mod options;
 mod program;
 pub(crate) mod proxy;
 pub(crate) mod remote;
+mod reset;
 mod rotation;
 pub(crate) mod server;
 mod static_pods;
 mod supervisor;
 mod token;
 
-use std::io;
+use std::io::{self, Write};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -67,6 +68,9 @@ pub enum K3sError {
     /// The token.
     #[error(transparent)]
     Token(#[from] TokenError),
+    /// `--cluster-reset`.
+    #[error(transparent)]
+    Reset(#[from] reset::ResetError),
     /// How the token is changed.
     #[error("usage: {} token rotate [--token OLD --new-token NEW]", program())]
     Usage,
@@ -182,9 +186,18 @@ async fn run(release: &str, arguments: &[String]) -> Result<(), K3sError> {
     {
         return rotation::command(rest).await;
     }
+    if arguments == ["--version"] {
+        return writeln!(io::stdout(), "{} version v{release}", program()).map_err(io("print"));
+    }
     let stop = shutdown::on_signal(SecondSignal::EndsAtOnce).map_err(io("listen for signals"))?;
-    let config = std::fs::read_to_string(program().etc("config.yaml")).ok();
-    let options = Options::parse(program(), arguments, config.as_deref())?;
+    let configs = configuration_files();
+    let options = Options::parse(program(), arguments, configs.iter().map(String::as_str))?;
+    let data = data::Data::new();
+    reset::check(
+        &options,
+        data.reset_flag().exists(),
+        data.root.join("token").exists(),
+    )?;
     log::info(format!("Starting {} v{release}", program()));
     let token = tokio::select! {
         token = read_token(&options) => token?,
@@ -201,6 +214,10 @@ async fn run(release: &str, arguments: &[String]) -> Result<(), K3sError> {
         version: format!("v{release}"),
     };
     match options.role {
+        Role::Server if options.cluster_reset => tokio::select! {
+            ended = reset::run(&options, &node, &token) => ended,
+            () = stop.cancelled() => Err(K3sError::Stopped),
+        },
         Role::Server if program() == Program::Rke2 && !static_pods::is_detached() => {
             let manifests = token::bootstrap_key(&format!("{release} {arguments:?} {token}"));
             tokio::select! {
@@ -214,6 +231,21 @@ async fn run(release: &str, arguments: &[String]) -> Result<(), K3sError> {
             () = stop.cancelled() => Ok(()),
         },
     }
+}
+
+/// The texts of `config.yaml` and of the files in `config.yaml.d`, in the order in which they apply.
+fn configuration_files() -> Vec<String> {
+    let entries = std::fs::read_dir(program().etc("config.yaml.d"))
+        .into_iter()
+        .flatten();
+    let mut files = Vec::from_iter(entries.flatten().map(|it| it.path()));
+    files.sort();
+    files.insert(0, program().etc("config.yaml"));
+    Vec::from_iter(
+        files
+            .iter()
+            .filter_map(|it| std::fs::read_to_string(it).ok()),
+    )
 }
 
 /// The token, for whose file k3s waits.

@@ -16,6 +16,7 @@ const IGNORED: &[(&str, bool)] = &[
     ("cluster-cidr", true),
     ("debug", false),
     ("disable", true),
+    ("etcd-s3", false),
     ("flannel-backend", true),
     ("flannel-iface", true),
     ("node-external-ip", true),
@@ -45,6 +46,9 @@ pub(super) struct Options {
     pub(super) role: Role,
     /// Found a cluster where there is no data.
     pub(super) cluster_init: bool,
+    /// Become the only member of etcd, with the snapshot at this path if there is one, and exit.
+    pub(super) cluster_reset: bool,
+    pub(super) restore_path: Option<PathBuf>,
     /// The server to join where there is no data.
     pub(super) server: Option<String>,
     pub(super) token: Option<String>,
@@ -74,11 +78,11 @@ pub enum OptionsError {
 }
 
 impl Options {
-    /// Reads the arguments after `k3s`, and the text of the configuration file if there is one.
-    pub(super) fn parse(
+    /// Reads the arguments after `k3s`, and the texts of the configuration files.
+    pub(super) fn parse<'a>(
         program: Program,
         arguments: &[String],
-        config: Option<&str>,
+        configs: impl IntoIterator<Item = &'a str>,
     ) -> Result<Self, OptionsError> {
         let role = match arguments.first().map(String::as_str) {
             Some("server") => Role::Server,
@@ -89,6 +93,8 @@ impl Options {
             program,
             role,
             cluster_init: program == Program::Rke2,
+            cluster_reset: false,
+            restore_path: None,
             server: None,
             token: None,
             token_file: None,
@@ -98,7 +104,8 @@ impl Options {
             kube_apiserver_arg: Vec::new(),
             kubelet_arg: Vec::new(),
         };
-        for (name, value) in config.map(from_file).transpose()?.unwrap_or_default() {
+        let files: Result<Vec<_>, _> = configs.into_iter().map(from_file).collect();
+        for (name, value) in files?.concat() {
             // What the other role knows is passed over in the file.
             match options.set(&name, Some(&value)) {
                 Ok(()) | Err(OptionsError::Unknown(_)) => {}
@@ -145,6 +152,10 @@ impl Options {
             "cluster-init" if is_server => {
                 self.cluster_init = value.unwrap_or("true").parse().map_err(|_| invalid())?;
             }
+            "cluster-reset" if is_server => {
+                self.cluster_reset = value.unwrap_or("true").parse().map_err(|_| invalid())?;
+            }
+            "cluster-reset-restore-path" if is_server => self.restore_path = Some(text()?.into()),
             "tls-san" if is_server => {
                 let names = text()?;
                 self.tls_san.extend(names.split(',').map(str::to_owned));
@@ -165,7 +176,10 @@ impl Options {
 
 fn takes_value(name: &str) -> bool {
     let ignored = IGNORED.iter().find(|(ignored, _)| *ignored == name);
-    ignored.map_or(name != "cluster-init", |(_, takes_value)| *takes_value)
+    ignored.map_or(
+        !matches!(name, "cluster-init" | "cluster-reset"),
+        |(_, takes_value)| *takes_value,
+    )
 }
 
 /// The options in a configuration file, those of a list one by one.

@@ -41,6 +41,7 @@ const FLAKE: &[(&str, &str)] = &[
     ("leave.sh", include_str!("flake/leave.sh")),
     ("node.nix", include_str!("flake/node.nix")),
     module!("kubeadm/configuration.nix"),
+    module!("kubeadm/init.sh"),
     module!("kubeadm/join.sh"),
     module!("kubeadm/needs-join.sh"),
     module!("kubeadm/node.sh"),

@@ -149,6 +149,10 @@ impl Stack {
                 "NIO_BASE_CONFIG_PATH",
                 self.sandbox.directory().join("operator/state"),
             )
+            .env(
+                "NICO_BACKUP_DIRECTORY",
+                self.sandbox.directory().join("operator/backups"),
+            )
             .env("NIO_ALLOW_FILE_URLS", "true")
             // A push is to be seen while somebody looks.
             .env("NIO_CONFIG_RECONCILE_INTERVAL", "10s")

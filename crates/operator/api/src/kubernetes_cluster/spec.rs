@@ -8,6 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::status::KubernetesClusterStatus;
+use crate::etcd_backup::BackupPolicy;
 use crate::nixos_configuration::{Delivery, RebootPolicy};
 use crate::references::LocalReference;
 
@@ -160,6 +161,10 @@ pub struct KubernetesClusterSpec {
     /// Strategy for rolling out changes to the nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollout: Option<RolloutStrategy>,
+    /// Backups of etcd: on a schedule, before a Kubernetes upgrade, and before the cluster is deleted.
+    /// Without this field, backups are taken only on request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<Box<BackupPolicy>>,
     /// The Flux installation that `nico bootstrap` sets up in the cluster. The operator ignores
     /// this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -9,6 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::history::{HistoryEntry, Rollback};
 use super::spec::RolloutOrder;
+use crate::etcd_backup::LastBackup;
+use crate::etcd_restore::RestoreInProgress;
 
 /// The observed state of a workload cluster.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -79,9 +81,15 @@ pub struct KubernetesClusterStatus {
     /// The etcd cluster, as its members last reported it. Absent if NICO cannot observe it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub etcd: Option<EtcdClusterStatus>,
+    /// The last successful backup of etcd.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_backup: Option<LastBackup>,
+    /// The restore of etcd that is running.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore: Option<RestoreInProgress>,
     /// Conditions `Ready`, `MachinesSelected`, `SourceResolved`, `ControlPlaneReady`,
     /// `DataPlaneReady`, `KubeconfigAvailable`, `NodesHealthy`, `EtcdHealthy`, `RollingOut`,
-    /// `Paused`.
+    /// `Paused`, and `BackedUp` if the spec has `backup`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "crate::schema::conditions")]
     pub conditions: Vec<Condition>,
@@ -283,6 +291,8 @@ pub mod conditions {
     /// No secret is delivered through the Nix store, and NICO's SSH key is not delivered to machines
     /// unless the spec requests it. Does not affect `Ready`.
     pub const SECRETS_PROTECTED: &str = "SecretsProtected";
+    /// The last backup of etcd has succeeded, and is not overdue. Does not affect `Ready`.
+    pub const BACKED_UP: &str = "BackedUp";
 }
 
 impl Revision {

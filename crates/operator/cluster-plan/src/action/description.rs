@@ -2,6 +2,7 @@
 
 use kube::ResourceExt;
 use nico_api::NixosConfiguration;
+use nico_api::etcd_backup::Trigger;
 use nico_api::names::MachineName;
 
 use crate::naming;
@@ -117,6 +118,16 @@ impl Action {
                 None,
                 format!("delete Secret {name}"),
                 "no machine uses this copy anymore".to_owned(),
+            ),
+            Self::RequestBackup(backup) => step(
+                None,
+                "back up etcd".to_owned(),
+                match backup.spec.trigger {
+                    Trigger::Upgrade => "Kubernetes is about to be upgraded",
+                    Trigger::Deletion => "the cluster is being deleted",
+                    Trigger::Schedule | Trigger::Manual => "backup.interval has passed",
+                }
+                .to_owned(),
             ),
             Self::RemoveFinalizer => step(
                 None,

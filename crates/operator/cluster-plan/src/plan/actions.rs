@@ -20,7 +20,7 @@ use super::moves::change;
 use super::readiness::has_run;
 use super::rollout::{Blocker, Move};
 use super::secret_actions;
-use super::{Assessment, adoption, deletion, has_finalizer, recreation, renewal};
+use super::{Assessment, adoption, backups, deletion, has_finalizer, recreation, renewal};
 
 /// The next actions for a cluster that is not being deleted. Machines are released and claimed
 /// before any configuration is created.
@@ -74,6 +74,7 @@ pub(super) fn of(
     actions.extend(retries(inventory, assessment));
     actions.extend(installed(inventory, assessment));
     actions.extend(kubeconfig(observed, assessment, now));
+    actions.extend(backups::due(observed, &assessment.rollout, now));
     actions
 }
 

@@ -23,8 +23,8 @@ use super::selection::Selection;
 use super::topology::Topology;
 
 use super::{
-    adoption, attempt, cluster_init, configuration, history, installation, readiness, rollback,
-    rollout, selection, topology,
+    adoption, attempt, backups, cluster_init, configuration, history, installation, readiness,
+    restore, rollback, rollout, selection, topology,
 };
 
 /// The planner's conclusions about a cluster that is not being deleted.
@@ -132,7 +132,9 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
             released(inventory, &selection, &members),
         ),
     };
-    let rollout = rollout::plan(&RolloutInput {
+    let started = so_far.as_ref().and_then(|it| it.started_at.as_ref());
+    let awaited_backup = backups::awaited(observed, started.map_or(now, |it| it.0));
+    let input = RolloutInput {
         machines: &touchable,
         excluded: &excluded,
         leaving: &leaving,
@@ -150,9 +152,14 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         is_new_revision: deployed.is_some() && deployed != target,
         order_so_far: so_far.and_then(|rollout| rollout.order),
         rollback: rollback.as_ref(),
+        awaited_backup: awaited_backup.as_deref(),
         paused: observed.cluster.is_paused(),
         now,
-    });
+    };
+    let rollout = match &observed.restore {
+        Some(restore) => restore::plan(&input, restore),
+        None => rollout::plan(&input),
+    };
     Assessment {
         rollout,
         selection,

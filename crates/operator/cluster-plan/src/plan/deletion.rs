@@ -1,18 +1,19 @@
 //! Actions for a cluster that is being deleted.
 //!
-//! The workers' configurations are deleted first, then those of the control plane nodes. Each machine
+//! After a backup, if the spec asks for one, the workers' configurations are deleted, then those of the control plane nodes. Each machine
 //! is released once its configuration is gone. The Secrets are deleted only after that, because
 //! resetting a machine may still need them, and the finalizer is removed last. The steps are derived
 //! from the objects that exist, not from the status, so the cleanup is complete no matter what state
 //! the cluster was in when it was deleted.
 
+use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::conditions::READY;
 use nico_api::{NixosConfiguration, condition, labels};
 
 use super::inventory::Inventory;
-use super::secret_actions;
+use super::{backups, secret_actions};
 use crate::action::Action;
 use crate::naming;
 use crate::observed::{KubeconfigState, Observed, OwnedSecret};
@@ -28,7 +29,7 @@ pub struct Deletion {
 }
 
 /// Plans the next actions for a cluster that is being deleted.
-pub fn next(inventory: &Inventory<'_>) -> Deletion {
+pub fn next(inventory: &Inventory<'_>, now: Timestamp) -> Deletion {
     let observed = inventory.observed;
     if observed.is_deleted_indirectly {
         // The claims and Secrets stay, so that a new cluster with this name takes the hosts over.
@@ -36,6 +37,19 @@ pub fn next(inventory: &Inventory<'_>) -> Deletion {
             actions: vec![Action::RemoveFinalizer],
             message: "the namespace or the CRD is being deleted, so the hosts keep running"
                 .to_owned(),
+        };
+    }
+    if let Some(restore) = &observed.restore {
+        let message = format!("waiting for the end of EtcdRestore {}", restore.name_any());
+        return Deletion {
+            actions: vec![],
+            message,
+        };
+    }
+    if let Some((request, message)) = backups::before_deletion(observed, now) {
+        return Deletion {
+            actions: Vec::from_iter(request),
+            message,
         };
     }
     let mut actions = secret_actions::set_owners(observed);
@@ -156,7 +170,7 @@ mod tests {
     use crate::fixtures::World;
 
     fn deleted(world: &mut World) -> Vec<String> {
-        next(&Inventory::of(&world.observed))
+        next(&Inventory::of(&world.observed), Timestamp::UNIX_EPOCH)
             .actions
             .iter()
             .map(|action| match action {
@@ -202,7 +216,7 @@ mod tests {
         world.start_removal("w-01");
         world.report_not_ready("w-01", "MachineNotReachable", "no route to 10.0.0.2");
         assert_eq!(
-            next(&Inventory::of(&world.observed)).message,
+            next(&Inventory::of(&world.observed), Timestamp::UNIX_EPOCH).message,
             "resetting w-01 (MachineNotReachable: no route to 10.0.0.2); then the control plane"
         );
     }

@@ -1,5 +1,6 @@
 //! The state of a machine's host.
 
+use nico_api::etcd_restore::Mark;
 use nico_api::names::MachineName;
 
 use crate::observed::components::Examination;
@@ -11,8 +12,8 @@ use super::nodeless;
 /// The state of a host, apart from its Node and its health.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Host {
-    /// Whether NICO can change the host: it is reachable over SSH, is not in maintenance, and is not
-    /// the host of another Machine.
+    /// Whether NICO can change the host: it is reachable over SSH, is not in maintenance, is not
+    /// the host of another Machine, and no restore keeps it out.
     pub is_available: bool,
     /// Whether the host is a control plane that registers no Node.
     pub is_nodeless: bool,
@@ -29,7 +30,10 @@ impl Host {
         let view = inventory.get(name);
         Self {
             is_available: view.machine.is_some_and(|it| {
-                it.is_discoverable() && !it.is_in_maintenance() && it.duplicate().is_none()
+                it.is_discoverable()
+                    && !it.is_in_maintenance()
+                    && it.duplicate().is_none()
+                    && !Mark::excludes(it)
             }),
             is_nodeless: view.is_nodeless,
             version: (view.is_nodeless.then(|| nodeless::version(inventory, name))).flatten(),

@@ -1,8 +1,9 @@
 //! Indexes the observed state by machine, so that each lookup is done once.
 
 use std::collections::BTreeMap;
-use std::sync::OnceLock;
+use std::sync::{LazyLock, OnceLock};
 
+use nico_api::etcd_restore::Mark;
 use nico_api::names::MachineName;
 use nico_api::{Machine, MachineOperation, NixosConfiguration};
 use nico_distribution::{ApiServer, Distribution, Inspection};
@@ -58,6 +59,11 @@ pub struct MachineView<'a> {
     pub operations: Vec<&'a MachineOperation>,
 }
 
+/// Replaces the inspection of a host that a restore keeps out, whose etcd may belong to the old cluster.
+static EXCLUDED: LazyLock<Result<Inspection, String>> = LazyLock::new(|| {
+    Err("it is kept out of the cluster until it has been emptied after a restore".to_owned())
+});
+
 static UNKNOWN: MachineView<'static> = MachineView {
     machine: None,
     claim: None,
@@ -93,7 +99,10 @@ impl<'a> Inventory<'a> {
             view.node = nodes.and_then(|nodes| node_of(observed, nodes, name));
             view.is_nodeless = view.claim != Some(Role::Worker)
                 && nodeless::is_nodeless(observed, name, view.node);
-            view.inspection = observed.inspections.get(name);
+            view.inspection = match view.machine.is_some_and(Mark::excludes) {
+                true => Some(&EXCLUDED),
+                false => observed.inspections.get(name),
+            };
             let operations = observed.operations.iter();
             view.operations = operations
                 .filter(|operation| operation.spec.machine_ref.name == name.as_str())

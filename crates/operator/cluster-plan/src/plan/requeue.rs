@@ -52,7 +52,7 @@ pub(super) fn requeue_after(
         blocked.blocker.reason().class() == BlockerClass::ChangingMembership
             || blocked.change == Change::Reboot
     };
-    if assessment.rollout.blocked.iter().any(is_waited_for) {
+    if assessment.rollout.blocked.iter().any(is_waited_for) || observed.restore.is_some() {
         return intervals.starting;
     }
     if ready.is_some_and(|ready| ready.status == "True") {

@@ -33,7 +33,7 @@ use super::inventory::Inventory;
 use super::readiness::MachineState;
 use super::rollout::{Blocked, State};
 use super::selection::PlaneSelection;
-use super::{Assessment, rollback};
+use super::{Assessment, backups, restore, rollback};
 
 /// The status, reason and message of one condition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -108,6 +108,28 @@ pub fn of(
             (kind::SECRETS_PROTECTED, report.secrets_protected()),
         ],
     );
+    status.last_backup = backups::last(observed);
+    status.restore =
+        (observed.restore.as_ref()).map(|it| restore::progress(&assessment.members, it));
+    match backups::condition(observed, now) {
+        Some((reason, message)) => {
+            let truth = match reason {
+                Reason::NoBackupYet => ConditionStatus::Unknown,
+                _ => (reason == Reason::BackupSucceeded).into(),
+            };
+            let (conditions, generation) = (&mut status.conditions, status.observed_generation);
+            condition::set(
+                conditions,
+                kind::BACKED_UP,
+                truth,
+                reason,
+                message,
+                generation,
+                now,
+            );
+        }
+        None => condition::remove(&mut status.conditions, kind::BACKED_UP),
+    }
     status
 }
 
@@ -123,6 +145,8 @@ pub fn while_deleting(
         observed_generation: observed.cluster.metadata.generation,
         applied_machines: applied_machines(observed),
         blockers: vec![],
+        last_backup: backups::last(observed),
+        restore: None,
         conditions: with_conditions(observed, now, [(kind::READY, ready)]),
         ..last_status(observed)
     }

@@ -132,6 +132,7 @@ impl World {
                 let annotations = self.clusters[number].object.annotations_mut();
                 annotations.remove(labels::ROLLBACK);
             }
+            Action::RequestBackup(_) => unreachable!("no simulated cluster has `spec.backup`"),
             Action::RemoveFinalizer => {
                 self.clusters[number].is_gone = true;
                 let is_owned =

@@ -212,6 +212,8 @@ impl World {
             just_failed: BTreeSet::new(),
             worker_inspections: BTreeMap::new(),
             examinations: BTreeMap::new(),
+            backups: vec![],
+            restore: None,
             evaluation: FlakeEvaluation::Passed,
             operations: self.operations.clone(),
         }

@@ -107,6 +107,16 @@ pub const DESCRIPTIONS: &[Metric] = &[
          not allowed), `superseded` (by a newer revision)",
     ),
     Metric::gauge(
+        "nico_etcd_backup_timestamp_seconds",
+        &["namespace", "cluster"],
+        "when the last successful backup of etcd was taken, as Unix time",
+    ),
+    Metric::gauge(
+        "nico_etcd_backup_failing",
+        &["namespace", "cluster"],
+        "1 if the last backup has failed or is overdue, otherwise 0; absent without `spec.backup`",
+    ),
+    Metric::gauge(
         "nico_operator_info",
         &["version"],
         "always 1; the label is the version of the operator",

@@ -7,7 +7,8 @@ use kube::ResourceExt;
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::Store;
 use nico_api::kubernetes_cluster::{
-    KubernetesClusterStatus, Phase, PlaneStatus, conditions::ROLLING_OUT,
+    KubernetesClusterStatus, Phase, PlaneStatus,
+    conditions::{BACKED_UP, ROLLING_OUT},
 };
 use nico_api::reason::BlockerClass;
 use nico_api::reason::ClusterReason;
@@ -123,6 +124,8 @@ impl Collector for Clusters {
         let blockers: Family<Vec<(String, String)>, Gauge> = Family::default();
         let classes: Family<Vec<(String, String)>, Gauge> = Family::default();
         let members: Family<Vec<(String, String)>, Gauge> = Family::default();
+        let backup_times: Family<Vec<(String, String)>, Gauge> = Family::default();
+        let backup_problems: Family<Vec<(String, String)>, Gauge> = Family::default();
         for cluster in &clusters {
             let Some(status) = cluster.0.as_ref().ok().and_then(|it| it.status.as_ref()) else {
                 continue;
@@ -139,6 +142,16 @@ impl Collector for Clusters {
                         .map(|(name, value)| label(name, value)),
                 )
             };
+            if let Some(last) = &status.last_backup {
+                backup_times
+                    .get_or_create(&labels(&[]))
+                    .set(last.time.0.as_second());
+            }
+            if let Some(backed_up) = condition::find(&status.conditions, BACKED_UP) {
+                backup_problems
+                    .get_or_create(&labels(&[]))
+                    .set(i64::from(backed_up.status == "False"));
+            }
             for blocker in &status.blockers {
                 let class = format!("{:?}", BlockerClass::of(&blocker.reason));
                 classes.get_or_create(&labels(&[("class", &class)])).inc();
@@ -162,6 +175,20 @@ impl Collector for Clusters {
         )?;
         let help = "Number of etcd members in a cluster";
         encode(&mut encoder, "nico_cluster_etcd_members", help, &members)?;
+        let help = "Time of the last successful backup of a cluster's etcd";
+        encode(
+            &mut encoder,
+            "nico_etcd_backup_timestamp_seconds",
+            help,
+            &backup_times,
+        )?;
+        let help = "Whether the last backup of a cluster's etcd has failed or is overdue";
+        encode(
+            &mut encoder,
+            "nico_etcd_backup_failing",
+            help,
+            &backup_problems,
+        )?;
         let version = ConstGauge::new(1_i64);
         let mut info = encoder.encode_descriptor(
             "nico_operator_info",

@@ -1,7 +1,10 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::runtime::{reflector, watcher};
+use nico_api::condition;
+use nico_api::etcd_backup::LastBackup;
 use nico_api::kubernetes_cluster::{
     BlockerStatus, EtcdClusterStatus, EtcdMemberStatus, Phase, PlaneStatus, RolloutStatus,
+    conditions,
 };
 use nico_runtime::metrics::differences;
 use prometheus_client::encoding::text::encode;
@@ -22,6 +25,20 @@ fn exported(is_deleted: bool) -> String {
         total: 1,
         ..PlaneStatus::default()
     });
+    status.last_backup = Some(LastBackup {
+        name: "home-1".to_owned(),
+        time: Time(at(5)),
+        size: 1,
+    });
+    condition::set(
+        &mut status.conditions,
+        conditions::BACKED_UP,
+        true.into(),
+        "",
+        "",
+        None,
+        at(5),
+    );
     status.blockers = vec![BlockerStatus::default()];
     status.etcd = Some(EtcdClusterStatus {
         members: vec![EtcdMemberStatus::default()],

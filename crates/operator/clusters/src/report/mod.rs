@@ -14,6 +14,7 @@
 
 mod action_text;
 mod activity;
+pub mod backups;
 mod booted;
 pub mod changes;
 pub mod history;

@@ -110,6 +110,8 @@ pub async fn without_secrets(
         just_failed: BTreeSet::new(),
         worker_inspections: BTreeMap::new(),
         examinations: BTreeMap::new(),
+        backups: vec![],
+        restore: None,
         evaluation: crate::observed::FlakeEvaluation::Passed,
         operations: vec![],
     })

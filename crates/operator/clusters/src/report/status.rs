@@ -3,6 +3,7 @@
 mod build;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use nico_api::etcd_backup::LastBackup;
 use nico_api::git_sync::Summary;
 use nico_api::kubernetes_cluster::{
     BlockerStatus, EtcdClusterStatus, Phase, Revision, Rollback, RolloutStatus, conditions as kind,
@@ -80,6 +81,9 @@ pub struct ClusterReport {
     /// The etcd members, if NICO can observe them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub etcd: Option<EtcdClusterStatus>,
+    /// The last successful backup of etcd.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_backup: Option<LastBackup>,
     /// Number of machines at each step of applying a configuration. Absent if no apply is in
     /// progress.
     #[serde(skip_serializing_if = "Option::is_none")]

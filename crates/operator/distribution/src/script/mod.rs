@@ -1,8 +1,8 @@
 //! Scripts for `sh -s`, run as root on a host.
 //!
 //! Each script detects the distribution itself and takes no arguments. It needs a POSIX shell,
-//! coreutils, `grep`, `sed`, and `curl` with HTTP/2. Only [`read_kubeconfig`] and
-//! [`create_join_credentials`] print secrets. A script exits with code 0 on success, and explains a
+//! coreutils, `grep`, `sed`, and `curl` with HTTP/2. Only [`read_kubeconfig`], [`create_join_credentials`],
+//! [`restore::read_backup`] and [`restore::read_token`] print secrets. A script exits with code 0 on success, and explains a
 //! failure on standard error.
 //!
 //! A hook in `/etc/nico/kubernetes` replaces the built-in operation: see
@@ -11,6 +11,8 @@
 //! Three environment variables serve tests: `NICO_ROOT` is a prefix for every path,
 //! `NICO_ETCD_TIMEOUT` is the number of seconds for which a removal is retried, and
 //! `NICO_HOOK_TIMEOUT` is the number of seconds that a hook may take.
+
+pub mod restore;
 
 use nico_etcd::MemberId;
 
@@ -46,8 +48,7 @@ pub fn restart_kubernetes() -> String {
 /// Prints `control-plane: UNIT` if a unit of the NixOS system at this path starts a server of k3s or RKE2, a k0s
 /// controller, or an API server.
 pub fn find_control_plane(system: &str) -> String {
-    let quoted = system.replace('\'', r"'\''");
-    assemble(&[ROLE], &format!("find_control_plane '{quoted}'"))
+    assemble(&[ROLE], &format!("find_control_plane {}", quote(system)))
 }
 
 /// Removes a member through the host's own etcd member. An absent member is a success.
@@ -97,8 +98,12 @@ pub fn create_join_credentials(role: JoinRole) -> String {
 /// Passes credentials to the hook `join`, which may take 10 minutes. The script contains the
 /// credentials, and its error output may too: see [`JoinCredentials::redact`].
 pub fn join(credentials: &JoinCredentials) -> String {
-    let quoted = credentials.text().replace('\'', r"'\''");
-    assemble(&[HOOKS, JOIN], &format!("join_cluster '{quoted}'"))
+    let call = format!("join_cluster {}", quote(&credentials.text()));
+    assemble(&[HOOKS, JOIN], &call)
+}
+
+fn quote(text: &str) -> String {
+    format!("'{}'", text.replace('\'', r"'\''"))
 }
 
 fn assemble(parts: &[&str], call: &str) -> String {

@@ -23,8 +23,8 @@ stop_static_pods() {
       fi
     done
   done
-  # The default grace period of a Pod.
-  deadline=$(($(date +%s) + 30))
+  # By default, the grace period of a Pod.
+  deadline=$(($(date +%s) + ${grace_period:-30}))
   for pid in $pids; do
     while is_running "$pid" && [ "$(date +%s)" -lt "$deadline" ]; do sleep 0.2; done
     ! is_running "$pid" || kill -KILL "$pid"

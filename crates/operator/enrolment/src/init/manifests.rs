@@ -20,11 +20,14 @@ pub const DIRECTORY: &str = "manifests";
 const CLUSTER: &str = "manifests/cluster.yaml";
 const MACHINES: &str = "manifests/machines.yaml";
 
-const SECRET_DELIVERY: &str =
+const SAFE_DEFAULTS: &str =
     "  # The join token is copied to each machine over SSH, and never enters a Nix store.
   secretDelivery: Host
   # NICO's private SSH key stays in the management cluster.
   deliverSshKey: false
+  # etcd is backed up on this schedule, before each Kubernetes upgrade, and before the cluster is deleted.
+  backup:
+    interval: 6h
 ";
 
 /// The manifests of a repository, in memory. Only [`Manifests::read`] does I/O.
@@ -119,7 +122,7 @@ impl Manifests {
             true => format!("{DIRECTORY}/cluster-{name}.yaml"),
             false => CLUSTER.to_owned(),
         };
-        self.append(&path, &(manifests::yaml(&cluster) + SECRET_DELIVERY));
+        self.append(&path, &(manifests::yaml(&cluster) + SAFE_DEFAULTS));
         Ok(())
     }
 

@@ -117,6 +117,11 @@ impl DataDirectory {
         self.path.join("work")
     }
 
+    /// Returns the directory for the etcd backups of the clusters.
+    pub fn etcd_backups(&self) -> PathBuf {
+        self.path.join("etcd-backups")
+    }
+
     /// Whether a server has ever run in this directory.
     pub fn has_objects(&self) -> bool {
         self.locate(DATABASE).exists()

@@ -7,9 +7,12 @@ use axum::Extension;
 use axum::extract::{FromRequest, FromRequestParts, Path, RawForm, Request, State};
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Redirect, Response};
+use jiff::Timestamp;
+use kube::api::PostParams;
 use kube::{Api, ResourceExt};
+use nico_api::etcd_backup::Trigger;
 use nico_api::names::MachineName;
-use nico_api::{GitSync, KubernetesCluster, git_sync, netboot};
+use nico_api::{EtcdBackup, GitSync, KubernetesCluster, git_sync, netboot};
 use nico_clusters::plan::rollback::{self, Proposal};
 use nico_clusters::report::text::short;
 use nico_enrolment::edits::{self, Editable, edit};
@@ -362,6 +365,21 @@ impl Submission {
                     "downloaded the kubeconfig".to_owned(),
                 )
             }
+            "backup" => {
+                let backup = EtcdBackup::request(cached, Trigger::Manual, Timestamp::now());
+                let backups: Api<EtcdBackup> = Api::namespaced(session.client(ui), namespace);
+                match backups.create(&PostParams::default(), &backup).await {
+                    // A second click in the same second.
+                    Err(kube::Error::Api(status)) if status.code == 409 => {}
+                    created => drop(created?),
+                }
+                response = redirect(&(path("clusters", namespace, name) + "/backups"));
+                (
+                    api.get(name).await?,
+                    "BackupRequested",
+                    "requested a backup of etcd".to_owned(),
+                )
+            }
             "compare" => return Ok(revisions::compare(ui, cached).map(|()| response)?),
             "rollback" => {
                 fields.confirm(name)?;
@@ -498,7 +516,7 @@ pub(super) fn propose_rollback(
     match &proposal.downgrade {
         Some((from, to)) => Err(refused(format!(
             "commit {} would downgrade Kubernetes from {from} to {to}, which may corrupt etcd's data; push a fix \
-             instead, or take an etcd snapshot and run `nico rollback --allow-downgrade`",
+             instead, or back up etcd and run `nico rollback --allow-downgrade`",
             short(&proposal.target.commit)
         ))),
         None => Ok(proposal),

@@ -7,10 +7,11 @@ use axum::extract::State;
 use axum::http::Uri;
 use axum::response::{Html, IntoResponse, Response};
 use jiff::Timestamp;
+use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 use maud::html;
-use nico_api::Machine;
-use nico_clusters::report::{plan_report, read, text};
+use nico_api::{EtcdBackup, Machine};
+use nico_clusters::report::{backups, plan_report, read, text};
 use nico_enrolment::Error;
 use nico_git::CommitId;
 use nico_runtime::causes::chain;
@@ -30,14 +31,16 @@ use super::{actions, revisions};
 /// When a live view is rendered again.
 pub(super) enum Refresh {
     OnChange,
-    /// For a view that queries a host, the Git server or the workload cluster.
+    /// For a view that queries a kind without a watch, a host, the Git server or the workload cluster.
     Every(Duration),
     Never,
 }
 
 pub(super) fn refresh(path: &str) -> Refresh {
     match segments(path)[..] {
-        ["ui", "machines", _, _, "journal"] => Refresh::Every(Duration::from_secs(2)),
+        ["ui", "machines", _, _, "journal"] | ["ui", "clusters", _, _, "backups"] => {
+            Refresh::Every(Duration::from_secs(2))
+        }
         ["ui", "machines", _, _, "generations"] | ["ui", "clusters", _, _, "plan"] => {
             Refresh::Every(Duration::from_secs(15))
         }
@@ -219,6 +222,13 @@ async fn cluster(
     Ok(match rest {
         [] => Some(cluster.rollout()),
         ["history"] => Some(cluster.history()),
+        ["backups"] => {
+            let api: Api<EtcdBackup> = Api::namespaced(ui.client.clone(), namespace);
+            let mut all = api.list(&ListParams::default()).await?.items;
+            all.retain(|it| it.spec.cluster_ref.name == name);
+            backups::sort(&mut all);
+            Some(cluster.backups(&all))
+        }
         ["events"] => {
             Some(cluster.events(&ui.log(|it| it.namespace == namespace && it.name == name)))
         }

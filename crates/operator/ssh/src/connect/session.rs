@@ -13,6 +13,7 @@ use russh::client::{Handle, Msg};
 use russh::keys::PublicKey;
 use russh::{Channel, ChannelMsg, Disconnect};
 use thiserror::Error;
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::sync::OnceCell;
 use tokio::time::{sleep, timeout};
 
@@ -25,8 +26,14 @@ pub const MAX_OUTPUT_BYTES: usize = 8 * 1024 * 1024;
 /// Commands are shown in messages up to this length.
 const SHOWN_COMMAND_LENGTH: usize = 80;
 
-/// Takes the standard error of a command in the place of its [`Output`].
-type Hear<'a> = Option<&'a mut (dyn FnMut(&[u8]) + Send)>;
+/// The input of a command, and what takes its output in the place of an [`Output`].
+struct Streams<'a> {
+    stdin: &'a mut (dyn AsyncRead + Send + Unpin),
+    stdout: Option<&'a mut (dyn AsyncWrite + Send + Unpin)>,
+    stderr: Option<Hear<'a>>,
+}
+
+type Hear<'a> = &'a mut (dyn FnMut(&[u8]) + Send);
 
 /// An authenticated connection to a machine. Dropping it closes it.
 pub struct Session {
@@ -203,10 +210,15 @@ impl Session {
     pub async fn run(
         &self,
         command: &str,
-        stdin: &[u8],
+        mut stdin: &[u8],
         deadline: Duration,
     ) -> Result<Output, RunError> {
-        self.run_with(command, stdin, deadline, None).await
+        let streams = Streams {
+            stdin: &mut stdin,
+            stdout: None,
+            stderr: None,
+        };
+        self.run_with(command, streams, deadline).await
     }
 
     /// Like [`Session::run`], as root: through `sudo` or `doas` when the user is another one.
@@ -231,29 +243,48 @@ impl Session {
     pub async fn follow_as_root(
         &self,
         command: &str,
-        stdin: &[u8],
+        mut stdin: &[u8],
         deadline: Duration,
         mut hear: impl FnMut(&[u8]) + Send,
     ) -> Result<Output, RunError> {
-        self.run_with(
-            &self.as_root(command).await?,
-            stdin,
-            deadline,
-            Some(&mut hear),
-        )
-        .await
+        let command = self.as_root(command).await?;
+        let streams = Streams {
+            stdin: &mut stdin,
+            stdout: None,
+            stderr: Some(&mut hear),
+        };
+        self.run_with(&command, streams, deadline).await
+    }
+
+    /// Like [`Session::run_as_root`], for input and output of any size. The [`Output`] has no standard output.
+    ///
+    /// # Errors
+    /// As [`Session::run`]. A failure to write to `stdout` counts as a lost connection.
+    pub async fn stream_as_root(
+        &self,
+        command: &str,
+        mut stdin: impl AsyncRead + Send + Unpin,
+        mut stdout: impl AsyncWrite + Send + Unpin,
+        deadline: Duration,
+    ) -> Result<Output, RunError> {
+        let command = self.as_root(command).await?;
+        let streams = Streams {
+            stdin: &mut stdin,
+            stdout: Some(&mut stdout),
+            stderr: None,
+        };
+        self.run_with(&command, streams, deadline).await
     }
 
     async fn run_with(
         &self,
         command: &str,
-        stdin: &[u8],
+        streams: Streams<'_>,
         deadline: Duration,
-        hear: Hear<'_>,
     ) -> Result<Output, RunError> {
         self.fence.opened().await;
         let shown = shorten(command);
-        match timeout(deadline, self.exchange(command, &shown, stdin, hear)).await {
+        match timeout(deadline, self.exchange(command, &shown, streams)).await {
             Ok(result) => result,
             Err(_) => Err(RunError::TimedOut {
                 command: shown,
@@ -305,8 +336,7 @@ impl Session {
         &self,
         command: &str,
         shown: &str,
-        stdin: &[u8],
-        hear: Hear<'_>,
+        streams: Streams<'_>,
     ) -> Result<Output, RunError> {
         let channel = match self.handle.channel_open_session().await {
             Ok(channel) => channel,
@@ -316,7 +346,7 @@ impl Session {
         if let Err(error) = channel.exec(true, command).await {
             return Err(self.lost(shown, error));
         }
-        self.collect(channel, shown, stdin, hear).await
+        self.collect(channel, shown, streams).await
     }
 
     /// Feeds and reads at once: a command may write before it has read everything, and may end
@@ -325,9 +355,13 @@ impl Session {
         &self,
         channel: Channel<Msg>,
         shown: &str,
-        stdin: &[u8],
-        mut hear: Hear<'_>,
+        streams: Streams<'_>,
     ) -> Result<Output, RunError> {
+        let Streams {
+            stdin,
+            stdout: mut sink,
+            stderr: mut hear,
+        } = streams;
         let (mut incoming, outgoing) = channel.split();
         let mut feeding = pin!(async {
             outgoing.data(stdin).await?;
@@ -343,7 +377,11 @@ impl Session {
                 message = incoming.wait() => message,
             };
             match message {
-                Some(ChannelMsg::Data { data }) => append(&mut stdout, &data, shown)?,
+                Some(ChannelMsg::Data { data }) => match &mut sink {
+                    Some(sink) => (sink.write_all(&data).await)
+                        .map_err(|error| self.lost(shown, error.into()))?,
+                    None => append(&mut stdout, &data, shown)?,
+                },
                 Some(ChannelMsg::ExtendedData { data, ext: 1 }) => match &mut hear {
                     Some(hear) => hear(&data),
                     None => append(&mut stderr, &data, shown)?,

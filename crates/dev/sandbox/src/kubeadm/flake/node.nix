@@ -167,6 +167,7 @@ in
   '';
 
   etc = configuration.etc // {
+    "nico/kubernetes/init" = builtins.readFile ./modules/kubeadm/init.sh;
     "nico/kubernetes/join" = builtins.readFile ./modules/kubeadm/join.sh;
     "nico/kubernetes/needs-join" = builtins.readFile ./modules/kubeadm/needs-join.sh;
 

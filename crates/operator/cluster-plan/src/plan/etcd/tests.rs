@@ -146,7 +146,8 @@ fn another_etcd_on_a_control_plane_node_does_not_replace_the_member_list() {
 
 #[test]
 fn a_lost_quorum_is_reported_even_while_the_last_reachable_member_restarts() {
-    let lost = "EtcdQuorumLost: etcd has lost its quorum: 2 of 3 members are unreachable or have no data (cp-02, cp-03)";
+    let lost = "EtcdQuorumLost: etcd has lost its quorum: 2 of 3 members are unreachable or have no data (cp-02, cp-03); \
+                if they are lost for good, run `nico etcd recover home`";
     let mut world = healthy(&[1, 2, 3]);
     world.observed.workload = Workload::Unreachable {
         since: at(900),

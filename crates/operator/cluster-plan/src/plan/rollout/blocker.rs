@@ -70,6 +70,8 @@ pub enum Blocker {
         "{0} must be updated first to avoid version skew: the desired commit may have a newer Kubernetes version"
     )]
     VersionSkew(MachineName),
+    #[error("{0}")]
+    BackupFirst(String),
     #[error("{}", .0.as_ref().map_or("its Pods have not been listed yet".to_owned(), ToString::to_string))]
     Draining(Option<Remaining>),
     /// Holds the status message of the machine's NixosConfiguration.
@@ -126,6 +128,7 @@ impl Blocker {
             Self::EtcdMemberInUse(_) => Reason::EtcdMemberInUse,
             Self::MaxUnavailable { .. } => Reason::MaxUnavailable,
             Self::VersionSkew(_) => Reason::VersionSkew,
+            Self::BackupFirst(_) => Reason::BackupFirst,
             Self::Draining(Some(pods)) if pods.is_blocked => Reason::DrainBlocked,
             Self::Draining(_) => Reason::Draining,
             Self::Activating(_) => Reason::Activating,

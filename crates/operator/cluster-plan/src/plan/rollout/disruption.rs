@@ -1,6 +1,7 @@
 //! The disruption check: the only source of the [`Permit`] that every activation, reboot and removal needs.
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use nico_api::EtcdRestore;
 use nico_api::kubernetes_cluster::Change;
 use nico_api::labels::PERMIT_EXPIRES;
 
@@ -12,7 +13,7 @@ use crate::plan::readiness::MachineState;
 
 use super::blocker::{Blocker, after, names};
 use super::cluster::{ClusterState, RolloutNode};
-use super::input::Leaving;
+use super::input::{Leaving, RolloutInput};
 use super::{blame, join_rules, outage, removal_rules, restart_rules};
 
 /// Proof that a disruption has passed the check. It expires, because the cluster's health may change.
@@ -21,6 +22,14 @@ pub struct Permit(Timestamp);
 
 impl Permit {
     pub(super) const LIFETIME: SignedDuration = SignedDuration::from_mins(2);
+
+    /// The override for the first node of a restore, whose plan a user has approved. There is no cluster to protect.
+    pub(in crate::plan) fn for_restore(
+        input: &RolloutInput<'_>,
+        restore: &EtcdRestore,
+    ) -> Option<Self> {
+        (restore.is_running() && restore.is_approved()).then(|| Self(input.now + Self::LIFETIME))
+    }
 
     pub(crate) fn expires(self) -> Timestamp {
         self.0
@@ -87,6 +96,19 @@ pub(super) fn check(
             blockers.extend(outage::unverified_commit(input, machine));
             blockers.extend(operation_on(machine));
             blockers.extend(restart(machine, Change::Update));
+            // The backup comes last, so that it is recent. A repair does not wait for it.
+            let is_upgrade = machine.version_change().is_some_and(|(from, to)| to > from);
+            if blockers.is_empty()
+                && is_upgrade
+                && machine.is_control_plane()
+                && machine.facts.is_serving()
+            {
+                blockers.extend(
+                    input
+                        .awaited_backup
+                        .map(|it| Blocker::BackupFirst(it.to_owned())),
+                );
+            }
         }
         Disruption::Resume(machine) => {
             let mut unchanged = machine.clone();

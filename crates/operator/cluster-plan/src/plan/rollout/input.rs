@@ -52,6 +52,8 @@ pub struct RolloutInput<'a> {
     pub order_so_far: Option<RolloutOrder>,
     /// The rollback that this rollout carries out, if it is one.
     pub rollback: Option<&'a Rollback>,
+    /// The state of the backup that an upgrade waits for; `None` if it need not wait.
+    pub awaited_backup: Option<&'a str>,
     /// Whether no further change may start.
     pub paused: bool,
     /// The current time.

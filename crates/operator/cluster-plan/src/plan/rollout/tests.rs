@@ -169,6 +169,7 @@ struct Case {
     workload: Workload,
     strategy: RolloutStrategy,
     paused: bool,
+    awaited_backup: Option<&'static str>,
     distribution: Option<Distribution>,
     etcd: Option<Membership>,
     requested: Vec<MachineOperation>,
@@ -198,6 +199,7 @@ impl Case {
                 ..RolloutStrategy::default()
             },
             paused: false,
+            awaited_backup: None,
             distribution: None,
             etcd: None,
             requested: vec![],
@@ -315,6 +317,7 @@ impl Case {
             machine.facts = Facts::of(machine, &host, self.etcd.as_ref());
         }
         plan(&RolloutInput {
+            awaited_backup: self.awaited_backup,
             machines: &members,
             excluded: &excluded,
             released: &[],

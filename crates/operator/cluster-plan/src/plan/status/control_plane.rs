@@ -50,7 +50,10 @@ impl Report<'_> {
     /// looks the same, so this is reported only once the cluster has been unreachable for a minute.
     pub(super) fn quorum_lost(&self) -> Option<ConditionState> {
         let etcd = self.observed_etcd()?;
-        if !etcd.is_leaderless || !self.observed.workload.is_long_unreachable(self.now) {
+        if !etcd.is_leaderless
+            || self.observed.restore.is_some()
+            || !self.observed.workload.is_long_unreachable(self.now)
+        {
             return None;
         }
         let has_data = |peer: &Peer| {
@@ -73,7 +76,15 @@ impl Report<'_> {
                 lost.join(", ")
             ),
         };
-        let message = format!("etcd has lost its quorum: {cause}");
+        let name = self.observed.name();
+        let advice = match lost.len() {
+            0 => String::new(),
+            count if count < all => {
+                format!("; if they are lost for good, run `nico etcd recover {name}`")
+            }
+            _ => format!("; if they are lost for good, run `nico etcd restore {name}`"),
+        };
+        let message = format!("etcd has lost its quorum: {cause}{advice}");
         Some(ConditionState::new(false, Reason::EtcdQuorumLost, message))
     }
 

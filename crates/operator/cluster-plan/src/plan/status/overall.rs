@@ -1,5 +1,6 @@
 //! The condition `Ready` and the phase, which summarize the other conditions.
 
+use kube::ResourceExt;
 use nico_api::condition::ConditionStatus;
 use nico_api::kubernetes_cluster::{Phase, conditions as kind};
 use nico_api::reason::ClusterReason as Reason;
@@ -22,6 +23,15 @@ impl Report<'_> {
         planes: [&ConditionState; 2],
         kubeconfig: &ConditionState,
     ) -> ConditionState {
+        if let Some(restore) = &self.observed.restore {
+            let step = restore.status.as_ref().and_then(|it| it.message.as_deref());
+            let message = format!(
+                "EtcdRestore {}: {}",
+                restore.name_any(),
+                step.unwrap_or_default()
+            );
+            return ConditionState::new(false, Reason::Restoring, message);
+        }
         if let OwnedSecret::Unusable(problem) = &self.observed.join_token {
             return ConditionState::new(false, problem.reason, &*problem.message);
         }

@@ -68,6 +68,7 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster) -> ClusterReport
         blockers: status.blockers.clone(),
         distribution: status.distribution.clone(),
         etcd: status.etcd.clone(),
+        last_backup: status.last_backup.clone(),
         activity: activity::summary(inputs.configurations()),
         waits_for: concerns(&status),
         warnings: warnings(&status),
@@ -80,7 +81,7 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster) -> ClusterReport
 /// The messages of the conditions that need attention although the cluster works.
 fn warnings(status: &KubernetesClusterStatus) -> Vec<String> {
     let is_warning = |condition: &&Condition| match condition.type_.as_str() {
-        kind::SECRETS_PROTECTED => condition.status == "False",
+        kind::SECRETS_PROTECTED | kind::BACKED_UP => condition.status == "False",
         kind::KUBECONFIG_AVAILABLE => condition.reason == ClusterReason::KubeconfigEnding.as_str(),
         _ => false,
     };
@@ -112,7 +113,7 @@ fn concerns(status: &KubernetesClusterStatus) -> Vec<Concern> {
     };
     let is_healthy = |condition: &Condition| match condition.type_.as_str() {
         kind::PAUSED => condition.status == "False",
-        kind::SECRETS_PROTECTED => true,
+        kind::SECRETS_PROTECTED | kind::BACKED_UP => true,
         kind::ETCD_HEALTHY => condition.status != "False",
         kind::ROLLING_OUT => !is_rolling_out(status),
         _ => condition.status == "True",

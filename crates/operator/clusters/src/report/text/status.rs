@@ -98,7 +98,7 @@ fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
         (
             "control plane",
             &cluster.control_plane,
-            distribution(cluster),
+            distribution(cluster, now),
         ),
         ("workers", &cluster.data_plane, None),
     ]
@@ -145,8 +145,8 @@ fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
     }
 }
 
-/// Describes the distribution and the health of its etcd.
-fn distribution(cluster: &ClusterReport) -> Option<String> {
+/// Describes the distribution, the health of its etcd, and its last backup.
+fn distribution(cluster: &ClusterReport, now: Timestamp) -> Option<String> {
     let mut text = match cluster.distribution.as_deref()? {
         "unknown" => "unknown distribution".to_owned(),
         name => name.to_owned(),
@@ -162,6 +162,9 @@ fn distribution(cluster: &ClusterReport) -> Option<String> {
             ", etcd {healthy}/{} healthy, leader {leader}",
             etcd.members.len()
         );
+    }
+    if let Some(backup) = &cluster.last_backup {
+        text += &format!(", backed up {} ago", age(backup.time.0, now));
     }
     Some(text)
 }

@@ -5,7 +5,7 @@ use nico_api::KubernetesCluster;
 use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult, Phase};
 use nico_clusters::report::plan_report::PlanReport;
 use nico_clusters::report::status::ClusterReport;
-use nico_clusters::report::text::{cluster_tone, sentence};
+use nico_clusters::report::text::{age, cluster_tone, sentence};
 use nico_terminal::tree::Tone;
 
 use super::super::cause::Cause;
@@ -151,6 +151,7 @@ impl<'a> Cluster<'a> {
                 (fact("Nodes", Some(if self.report.silent { "unknown".to_owned() } else { format!("{ready} of {total} ready") })))
                 (fact("Kubernetes", self.version()))
                 (fact("etcd", self.etcd()))
+                (fact("Last backup", self.report.last_backup.as_ref().map(|it| format!("{} ago", age(it.time.0, self.reports.now)))))
                 @if let Some(commit) = self.running() { div { dt { @if self.target() == Some(commit) { "Revision" } @else { "Previous revision" } } dd { (hash(commit)) } } }
             }
         }
@@ -190,6 +191,7 @@ impl<'a> Cluster<'a> {
         let all = [
             ("", "Rollout"),
             ("/history", "History"),
+            ("/backups", "Backups"),
             ("/plan", "Plan"),
             ("/events", "Events"),
         ];

@@ -3,6 +3,7 @@
 
 mod access;
 mod attention;
+mod backups;
 mod cluster;
 mod confirmations;
 mod events;

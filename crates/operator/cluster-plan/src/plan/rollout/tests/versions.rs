@@ -118,3 +118,25 @@ fn a_rollback_downgrades_the_control_plane_only_if_it_allows_that() {
         }
     }
 }
+
+#[test]
+fn only_the_upgrade_of_a_serving_control_plane_node_waits_for_a_backup() {
+    for (line, version, waits) in [
+        ("cp-01 staged ready", "1.31.1", true),
+        ("cp-01 staged ready", "1.31.0", false),
+        ("cp-01 staged down", "1.31.1", false),
+        ("w-01 staged ready", "1.31.1", false),
+    ] {
+        let mut case = Case::of(&[line]);
+        case.awaited_backup = Some("etcd is being backed up first");
+        let machine = &mut case.members[0];
+        machine.configuration = member(&format!("cp-01 - {version}")).configuration;
+        machine.observed_node.as_mut().unwrap().kubelet_version = Some("v1.31.0".to_owned());
+        assert_eq!(
+            case.reasons() == [BlockerReason::BackupFirst],
+            waits,
+            "{line} {version}"
+        );
+        assert_eq!(case.moves().is_empty(), waits, "{line} {version}");
+    }
+}

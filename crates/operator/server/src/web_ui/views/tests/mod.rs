@@ -332,6 +332,44 @@ fn commits_diffs_and_logs_stay_text() {
 }
 
 #[test]
+fn backups_are_listed_and_only_an_administrator_can_start_one() {
+    let backup = |name: &str, trigger: &str, status| {
+        let spec = json!({"clusterRef": {"name": "home"}, "trigger": trigger});
+        serde_json::from_value(json!({"metadata": {"name": name}, "spec": spec, "status": status}))
+            .unwrap()
+    };
+    let good = |age| json!({"phase": "Succeeded", "startedAt": ago(age), "size": 41 << 20, "kubernetesVersion": "v1.33.4+k3s1", "commit": OLD});
+    let backups = [
+        backup(
+            "home-20261229-120000",
+            "Schedule",
+            json!({"phase": "Failed", "startedAt": ago(600), "message": HOSTILE}),
+        ),
+        backup("home-20261229-081502", "Upgrade", good(14_000)),
+        backup("home-20261229-060000", "Schedule", good(22_000)),
+    ];
+    let mut visit = Visit::at([At::Done; 7]);
+    let page = visit.cluster("backups", |it| it.backups(&backups));
+    assert_shows(
+        &page,
+        &[
+            "home-20261229-081502",
+            "Upgrade",
+            "Failed",
+            "Back up now",
+            "nico etcd restore home",
+        ],
+    );
+    assert!(!page.contains("<script>"), "{page}");
+    visit.role = Role::View;
+    assert!(
+        !visit
+            .cluster("backups-viewer", |it| it.backups(&backups))
+            .contains("Back up now")
+    );
+}
+
+#[test]
 fn the_first_run_leads_to_the_next_step() {
     assert_shows(
         &Visit::of(&[]).page("setup-empty", |it| it.overview()),

@@ -1,0 +1,95 @@
+//! `nico etcd`: backups of a cluster's etcd, restores, and the recovery from a lost quorum.
+
+mod backups;
+mod restore;
+
+use std::fmt::Debug;
+use std::pin::pin;
+
+use anyhow::{Context, bail};
+use clap::{Args, Subcommand};
+use futures::TryStreamExt;
+use kube::api::PostParams;
+use kube::core::NamespaceResourceScope;
+use kube::runtime::{WatchStreamExt, watcher};
+use kube::{Resource, ResourceExt};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::connection::Management;
+
+/// Back up and restore the etcd of a cluster.
+///
+/// A backup has every Kubernetes object of the cluster, and its CAs and token, but no volumes. To back up the NICO
+/// server itself, use `nico backup`.
+#[derive(Args)]
+pub(crate) struct Arguments {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    Backup(backups::Create),
+    Backups(backups::List),
+    Restore(restore::Restore),
+    Recover(restore::Recover),
+}
+
+pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
+    match arguments.command {
+        Command::Backup(arguments) => backups::create(arguments).await,
+        Command::Backups(arguments) => backups::list(arguments).await,
+        Command::Restore(arguments) => restore::restore(arguments).await,
+        Command::Recover(arguments) => restore::recover(arguments).await,
+    }
+}
+
+trait Request:
+    Resource<DynamicType = (), Scope = NamespaceResourceScope>
+    + Clone
+    + Debug
+    + Serialize
+    + DeserializeOwned
+    + Send
+    + 'static
+{
+}
+
+impl Request for nico_api::EtcdBackup {}
+impl Request for nico_api::EtcdRestore {}
+
+async fn submit<K: Request>(management: &Management, request: &K) -> anyhow::Result<K> {
+    match management
+        .api::<K>()
+        .create(&PostParams::default(), request)
+        .await
+    {
+        Err(kube::Error::Api(status)) if status.code == 404 => {
+            bail!(
+                "the CRD for {} is not installed; run: nico crds | kubectl apply -f -",
+                K::kind(&())
+            )
+        }
+        created => created
+            .with_context(|| format!("cannot create {} {}", K::kind(&()), request.name_any())),
+    }
+}
+
+/// Passes each new state of a request to `is_done`, and returns the first that it accepts. The watch survives a
+/// restart of the server.
+async fn follow<K: Request>(
+    management: &Management,
+    request: &K,
+    mut is_done: impl FnMut(&K) -> anyhow::Result<bool>,
+) -> anyhow::Result<K> {
+    let name = request.name_any();
+    let mut states = pin!(watcher::watch_object(management.api::<K>(), &name).default_backoff());
+    loop {
+        match states.try_next().await {
+            Ok(Some(Some(state))) if is_done(&state)? => return Ok(state),
+            Ok(Some(Some(_))) | Err(_) => {}
+            Ok(_) => bail!("{} {name} was deleted", K::kind(&())),
+        }
+    }
+}

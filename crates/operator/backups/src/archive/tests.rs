@@ -1,0 +1,129 @@
+use std::process::Command;
+
+use nico_sops::KeyKind;
+use prost::Message;
+use sha2::{Digest, Sha256};
+
+use super::snapshot::Response;
+use super::*;
+
+fn keys() -> Keys {
+    Keys {
+        secret: "the-key".to_owned(),
+        identities: vec![Identity::generate(KeyKind::Classic)],
+    }
+}
+
+/// The output of a host whose etcd has this database, and sends this hash for it.
+fn output(database: &[u8], hash: &[u8]) -> Vec<u8> {
+    let header = "Welcome!\nbackup-distribution: k3s\nbackup-version: v1.34.3+k3s1\nbackup-file: token c2VjcmV0\n\
+                  backup-snapshot: follows\n";
+    let (mut output, mut remaining) = (header.as_bytes().to_vec(), database.len());
+    for blob in database.chunks(32 << 10).chain([hash]) {
+        remaining = remaining.saturating_sub(blob.len());
+        let response = Response {
+            remaining_bytes: remaining as u64,
+            blob: blob.to_vec().into(),
+        };
+        output.push(0);
+        output.extend(u32::try_from(response.encoded_len()).unwrap().to_be_bytes());
+        output.extend(response.encode_to_vec());
+    }
+    output
+}
+
+fn database() -> Vec<u8> {
+    (0..150_000_u32)
+        .map(|it| it.to_le_bytes()[0] ^ it.to_le_bytes()[1])
+        .collect()
+}
+
+fn backup(output: &[u8], keys: &Keys) -> io::Result<Vec<u8>> {
+    let mut file = vec![];
+    write(output, &mut file, keys, Manifest::default()).map(|_| file)
+}
+
+fn good_backup(keys: &Keys) -> Vec<u8> {
+    backup(&output(&database(), &Sha256::digest(database())), keys).unwrap()
+}
+
+#[test]
+fn age_and_tar_open_a_backup() {
+    let Some(age) = nico_requirements::find("age") else {
+        return nico_requirements::skip("age is not installed");
+    };
+    let (keys, directory) = (keys(), tempfile::tempdir().unwrap());
+    let file = good_backup(&keys);
+    let manifest = verify(&file[..], &keys).unwrap();
+    assert_eq!(manifest.kubernetes_version.as_deref(), Some("v1.34.3+k3s1"));
+
+    let path = |name| directory.path().join(name);
+    std::fs::write(path("backup"), file).unwrap();
+    std::fs::write(path("key"), keys.identities[0].to_text()).unwrap();
+    let mut unpack = Command::new("sh");
+    unpack
+        .args(["-c", "\"$0\" --decrypt --identity key backup | tar -x"])
+        .arg(age);
+    assert!(unpack.current_dir(&directory).status().unwrap().success());
+    assert_eq!(std::fs::read(path("files/token")).unwrap(), b"secret");
+    assert_eq!(
+        std::fs::read(path(SNAPSHOT)).unwrap(),
+        [database(), Sha256::digest(database()).to_vec()].concat()
+    );
+}
+
+#[test]
+fn a_backup_that_is_truncated_or_changed_anywhere_is_refused() {
+    let keys = keys();
+    let file = good_backup(&keys);
+    // A cut between two chunks of age leaves only valid chunks.
+    let payload = file.windows(4).position(|it| it == b"\n---").unwrap() + 49 + 16;
+    let boundaries = (payload..file.len()).step_by((64 << 10) + 16);
+    for place in (0..file.len())
+        .step_by(9973)
+        .chain(boundaries)
+        .chain([file.len() - 1])
+    {
+        let error = verify(&file[..place], &keys).unwrap_err().to_string();
+        assert!(
+            error.starts_with("it is truncated or damaged"),
+            "cut at {place}: {error}"
+        );
+        let mut changed = file.clone();
+        changed[place] ^= 1;
+        assert!(verify(&changed[..], &keys).is_err(), "changed at {place}");
+    }
+}
+
+#[test]
+fn a_wrong_key_names_its_secret_and_any_of_several_keys_fits() {
+    let (mut both, other) = (keys(), keys());
+    let error = verify(&good_backup(&both)[..], &other).unwrap_err();
+    assert_eq!(
+        error.to_string(),
+        "it is encrypted with a key that is not in Secret the-key"
+    );
+    both.identities.extend(other.identities.clone());
+    verify(&good_backup(&both)[..], &other).unwrap();
+}
+
+#[test]
+fn a_snapshot_that_is_cut_off_or_has_another_hash_is_no_backup() {
+    let (keys, whole) = (keys(), output(&database(), &Sha256::digest(database())));
+    for (length, expected) in [
+        (50, "the host sent no snapshot"),
+        (70_000, "the snapshot was cut off"),
+        (whole.len() - 39, "the snapshot was cut off"),
+    ] {
+        assert_eq!(
+            backup(&whole[..length], &keys).unwrap_err().to_string(),
+            expected
+        );
+    }
+    let file = backup(&output(&database(), &[0; 32]), &keys).unwrap();
+    let error = verify(&file[..], &keys).unwrap_err().to_string();
+    assert!(
+        error.ends_with("the snapshot does not match its hash"),
+        "{error}"
+    );
+}

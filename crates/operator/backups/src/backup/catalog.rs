@@ -1,0 +1,214 @@
+//! Keeps the EtcdBackups of each cluster in step with its storage.
+
+use std::collections::HashMap;
+use std::pin::pin;
+use std::time::Duration;
+
+use futures::StreamExt;
+use kube::api::{DeleteParams, ListParams, PostParams};
+use kube::core::PartialObjectMeta;
+use kube::runtime::{WatchStreamExt, watcher};
+use kube::{Api, ResourceExt};
+use nico_api::etcd_backup::Storage;
+use nico_api::machine_operation::OperationPhase;
+use nico_api::{EtcdBackup, EtcdBackupStatus, KubernetesCluster};
+use tokio::time::{Instant, timeout};
+
+use super::{STORAGE_LOCK, report, retention};
+use crate::environment::Environment;
+use crate::error::Error;
+use crate::storage::{Record, Repository};
+
+/// Interval at which the storage is listed, and the one after an error.
+const INTERVAL: Duration = Duration::from_hours(1);
+const RETRY: Duration = Duration::from_secs(30);
+
+pub(super) fn storage_of(cluster: &KubernetesCluster) -> Storage {
+    cluster
+        .spec
+        .backup
+        .as_ref()
+        .map(|it| it.storage.clone())
+        .unwrap_or_default()
+}
+
+/// The status of a stored backup. Whoever can write to the storage must not choose the Secrets that NICO reads.
+pub(super) fn status_of(
+    record: Record,
+    name: &str,
+    repository: &Repository,
+    storage: Storage,
+) -> EtcdBackupStatus {
+    EtcdBackupStatus {
+        phase: Some(OperationPhase::Succeeded),
+        location: Some(repository.location(name)),
+        storage,
+        ..record.status
+    }
+}
+
+async fn backups_of(
+    environment: &Environment,
+    cluster: &KubernetesCluster,
+) -> Result<Vec<EtcdBackup>, Error> {
+    let mut all: Vec<EtcdBackup> = environment
+        .list(
+            &cluster.namespace().unwrap_or_default(),
+            &ListParams::default(),
+        )
+        .await?;
+    all.retain(|it| Some(&it.spec.cluster_ref.name) == cluster.metadata.name.as_ref());
+    Ok(all)
+}
+
+/// Deletes the files and the objects of the backups that retention does not keep.
+pub(super) async fn delete_expired(
+    environment: &Environment,
+    cluster: &KubernetesCluster,
+) -> Result<(), Error> {
+    let (namespace, backups) = (
+        cluster.namespace().unwrap_or_default(),
+        backups_of(environment, cluster).await?,
+    );
+    let keep = cluster.spec.backup.clone().unwrap_or_default().keep;
+    let mut result = Ok(());
+    for backup in retention::expired(&backups, keep) {
+        let delete = async {
+            if let Some(status) = backup.status.as_ref().filter(|_| backup.is_good()) {
+                let repository = Repository::open(
+                    environment,
+                    &namespace,
+                    &cluster.name_any(),
+                    &status.storage,
+                )
+                .await?;
+                repository.delete(&backup.name_any()).await?;
+            }
+            let api = environment.api::<EtcdBackup>(&namespace);
+            api.delete(&backup.name_any(), &DeleteParams::default())
+                .await?;
+            Ok::<_, Error>(())
+        };
+        // An earlier storage that is gone must not keep the present one from being cleaned.
+        result = result.and(delete.await);
+    }
+    result
+}
+
+/// Lists the storage of each cluster when its spec changes, when one of its EtcdBackups is deleted, and every hour.
+pub(crate) async fn follow_storage(environment: &Environment) {
+    let client = &environment.context.client;
+    let clusters = watcher(
+        Api::<PartialObjectMeta<KubernetesCluster>>::all(client.clone()),
+        watcher::Config::default(),
+    );
+    let mut clusters = pin!(clusters.default_backoff().applied_objects());
+    let backups = watcher(
+        Api::<PartialObjectMeta<EtcdBackup>>::all(client.clone()),
+        watcher::Config::default(),
+    );
+    let mut backups = pin!(backups.default_backoff());
+    // The UID and the generation of each cluster, and when it is due.
+    let mut known = HashMap::new();
+    loop {
+        let next = known.values().map(|(_, due)| *due).min();
+        tokio::select! {
+            Some(cluster) = clusters.next() => if let Ok(cluster) = cluster {
+                let key = (cluster.namespace().unwrap_or_default(), cluster.name_any());
+                let version = (cluster.uid(), cluster.metadata.generation);
+                if known.get(&key).is_none_or(|(seen, _)| *seen != version) {
+                    known.insert(key, (version, Instant::now()));
+                }
+            },
+            Some(event) = backups.next() => if let Ok(watcher::Event::Delete(backup)) = event {
+                let neighbors = known.iter_mut().filter(|((namespace, _), _)| backup.metadata.namespace.as_ref() == Some(namespace));
+                neighbors.for_each(|(_, (_, due))| *due = Instant::now() + Duration::from_secs(1));
+            },
+            () = tokio::time::sleep_until(next.unwrap_or_else(|| Instant::now() + INTERVAL)) => {
+                let due = Vec::from_iter(known.extract_if(|_, (_, due)| *due <= Instant::now()));
+                for ((namespace, name), (version, _)) in due {
+                    let delay = match timeout(RETRY * 4, import(environment, &namespace, &name)).await {
+                        Ok(Ok(false)) => continue,
+                        Ok(Ok(true)) => INTERVAL,
+                        Ok(Err(error)) => {
+                            tracing::warn!(namespace, cluster = name, %error, "cannot list the stored backups");
+                            RETRY
+                        }
+                        Err(_) => RETRY,
+                    };
+                    known.insert((namespace, name), (version, Instant::now() + delay));
+                }
+            }
+        }
+    }
+}
+
+/// Creates an EtcdBackup for each stored backup that has none, and fails those whose files are gone. Returns whether
+/// the cluster exists.
+async fn import(environment: &Environment, namespace: &str, name: &str) -> Result<bool, Error> {
+    let Some(cluster) = environment
+        .api::<KubernetesCluster>(namespace)
+        .get_opt(name)
+        .await?
+    else {
+        return Ok(false);
+    };
+    let storage = storage_of(&cluster);
+    if storage.s3.is_none() && environment.directory.is_none() {
+        return Ok(true);
+    }
+    let _lock = environment.lock(STORAGE_LOCK, namespace, name).await;
+    let repository = Repository::open(environment, namespace, name, &storage).await?;
+    let (stored, backups) = (
+        repository.names().await?,
+        backups_of(environment, &cluster).await?,
+    );
+    for backup in backups
+        .iter()
+        .filter(|it| it.is_good() && !stored.contains(&it.name_any()))
+    {
+        let mut status = backup.status.clone().unwrap_or_default();
+        if status.storage.s3 == storage.s3 {
+            status.phase = Some(OperationPhase::Failed);
+            status.message = Some(format!(
+                "{} or its record is missing",
+                repository.location(&backup.name_any())
+            ));
+            report(environment, backup, &status).await?;
+        }
+    }
+    let mut result = Ok(true);
+    for backup in &stored {
+        let existing = backups
+            .iter()
+            .find(|it| it.metadata.name.as_ref() == Some(backup));
+        let add = async {
+            let Some(mut record) = repository.record(backup).await? else {
+                return Ok(true);
+            };
+            record.spec.cluster_ref.name = name.to_owned();
+            let object = match existing {
+                Some(existing) => existing.clone(),
+                None => {
+                    let object = EtcdBackup::new(backup, record.spec.clone());
+                    environment
+                        .api(namespace)
+                        .create(&PostParams::default(), &object)
+                        .await?
+                }
+            };
+            report(
+                environment,
+                &object,
+                &status_of(record, backup, &repository, storage.clone()),
+            )
+            .await?;
+            Ok::<_, Error>(true)
+        };
+        if !existing.is_some_and(EtcdBackup::is_good) {
+            // One damaged record must not hide the others.
+            result = result.and(add.await);
+        }
+    }
+    result
+}

@@ -1,0 +1,82 @@
+//! Decides which backups of a cluster are deleted.
+
+use std::cmp::Reverse;
+
+use nico_api::EtcdBackup;
+
+/// The number of failed backups that stay listed.
+const FAILURES: usize = 3;
+
+/// Returns the backups to delete. The newest `keep` good ones of each trigger stay, and always at least one, so that a
+/// schedule never displaces the backup from before an upgrade, and failures never displace a good backup.
+pub(super) fn expired(backups: &[EtcdBackup], keep: i32) -> Vec<&EtcdBackup> {
+    let mut finished = Vec::from_iter(backups.iter().filter(|it| it.is_finished()));
+    finished.sort_by_key(|it| Reverse(it.time()));
+    let kind = |it: &EtcdBackup| it.is_good().then_some(it.spec.trigger);
+    let is_expired = |index: usize, backup: &EtcdBackup| {
+        let newer = finished[..index]
+            .iter()
+            .filter(|it| kind(it) == kind(backup));
+        let limit = if backup.is_good() {
+            usize::try_from(keep).unwrap_or(1)
+        } else {
+            FAILURES
+        };
+        newer.count() >= limit.max(1)
+    };
+    let expired = finished
+        .iter()
+        .enumerate()
+        .filter(|(index, it)| is_expired(*index, it));
+    expired.map(|(_, it)| *it).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use jiff::Timestamp;
+    use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+    use nico_api::etcd_backup::Trigger;
+    use nico_api::machine_operation::OperationPhase;
+
+    use super::*;
+
+    /// A letter for each backup, oldest first: `s` scheduled, `u` before an upgrade, `f` failed, `r` running.
+    fn remaining(letters: &str, keep: i32) -> String {
+        let backup = |(second, letter)| {
+            let mut backup = EtcdBackup::default();
+            backup.spec.trigger = if letter == 'u' {
+                Trigger::Upgrade
+            } else {
+                Trigger::Schedule
+            };
+            let status = backup.status.get_or_insert_default();
+            status.started_at = Some(Time(Timestamp::from_second(second).unwrap()));
+            status.phase = Some(match letter {
+                'f' => OperationPhase::Failed,
+                'r' => OperationPhase::Running,
+                _ => OperationPhase::Succeeded,
+            });
+            backup
+        };
+        let backups = Vec::from_iter((0..).zip(letters.chars()).map(backup));
+        let expired = expired(&backups, keep);
+        let letters = backups.iter().zip(letters.chars());
+        letters
+            .map(|(it, letter)| if expired.contains(&it) { '-' } else { letter })
+            .collect()
+    }
+
+    #[test]
+    fn the_last_good_backup_is_never_deleted() {
+        for (before, keep, after) in [
+            ("ssss", 2, "--ss"),
+            ("usss", 1, "u--s"),
+            ("sfffff", 1, "s--fff"),
+            ("ssr", 1, "-sr"),
+            ("ss", 0, "-s"),
+            ("ss", -1, "-s"),
+        ] {
+            assert_eq!(remaining(before, keep), after, "keep {keep}");
+        }
+    }
+}

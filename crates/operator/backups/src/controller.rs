@@ -1,0 +1,109 @@
+//! Watches the objects and reconciles them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::StreamExt;
+use futures::future::BoxFuture;
+use kube::api::ListParams;
+use kube::core::DeserializeGuard;
+use kube::runtime::controller::{Action, Controller};
+use kube::runtime::watcher::Config;
+use kube::{Api, ResourceExt};
+use nico_api::{EtcdBackup, EtcdRestore, labels};
+use nico_runtime::context::Context;
+use nico_runtime::shutdown::before_sync;
+
+use crate::environment::{Environment, Kind, Settings};
+use crate::error::Error;
+use crate::{backup, restore};
+
+/// Delay after an error, and between checks for a missing CRD or permission.
+const RETRY: Duration = Duration::from_secs(5);
+
+/// Reconciles an object of the cache, and returns the delay before the next time.
+type Reconcile<K> =
+    for<'a> fn(&'a Environment, &'a K) -> BoxFuture<'a, Result<Option<Duration>, Error>>;
+
+/// Runs the controllers until the context is shut down. The next operator resumes what is in progress then.
+pub async fn run(context: Context, settings: Settings) {
+    let environment = Arc::new(Environment::new(context, settings));
+    let (environment, all) = (&environment, Config::default);
+    let controllers = async {
+        wait_until_installed::<EtcdBackup>(environment).await;
+        wait_until_installed::<EtcdRestore>(environment).await;
+        tokio::join!(
+            control(environment, all(), |it, backup| Box::pin(
+                backup::reconcile(it, backup)
+            )),
+            control(environment, all(), |it, restore| Box::pin(
+                restore::reconcile(it, restore)
+            )),
+            control(environment, all().labels(labels::RESTORE), |it, machine| {
+                Box::pin(restore::guard(it, machine))
+            }),
+            backup::follow_storage(environment),
+        );
+    };
+    environment
+        .context
+        .shutdown
+        .run_until_cancelled(controllers)
+        .await;
+}
+
+async fn control<K: Kind>(environment: &Arc<Environment>, config: Config, reconcile: Reconcile<K>) {
+    let context = &environment.context;
+    let controller = Controller::new(
+        Api::<DeserializeGuard<K>>::all(context.client.clone()),
+        config,
+    );
+    let store = controller.store();
+    let step = move |object: Arc<DeserializeGuard<K>>, environment: Arc<Environment>| async move {
+        let Ok(object) = &object.0 else {
+            return Ok(Action::await_change());
+        };
+        // A plan must not outlive the leadership under which it was made.
+        let delay = environment
+            .context
+            .fence
+            .while_open(reconcile(&environment, object))
+            .await;
+        let delay = delay.unwrap_or(Ok(Some(RETRY)))?;
+        Ok::<_, Error>(delay.map_or_else(Action::await_change, Action::requeue))
+    };
+    let retry = |object: Arc<DeserializeGuard<K>>, error: &Error, _| {
+        let (namespace, name) = (object.namespace(), object.name_any());
+        tracing::warn!(kind = %K::kind(&()), namespace, name, %error, "cannot reconcile");
+        Action::requeue(RETRY)
+    };
+    controller
+        .run(step, retry, environment.clone())
+        .take_until(before_sync(context.shutdown.clone(), store))
+        .for_each(|_| async {})
+        .await;
+}
+
+/// Users may upgrade the operator before they upgrade its CRDs and RBAC rules.
+async fn wait_until_installed<K: Kind>(environment: &Environment) {
+    let api = Api::<DeserializeGuard<K>>::all(environment.context.client.clone());
+    let mut logged = None;
+    loop {
+        let advice = match api.list(&ListParams::default().limit(1)).await {
+            Err(kube::Error::Api(status)) if status.code == 404 => {
+                "run: nico crds | kubectl apply -f -"
+            }
+            Err(kube::Error::Api(status)) if status.code == 403 => {
+                "upgrade the chart, or apply deploy/rbac.yaml"
+            }
+            _ => return,
+        };
+        if logged.replace(advice) != Some(advice) {
+            tracing::warn!(
+                "etcd backups are unavailable, because {}s cannot be listed; {advice}",
+                K::kind(&())
+            );
+        }
+        tokio::time::sleep(RETRY).await;
+    }
+}

@@ -1,0 +1,22 @@
+//! The controllers for `EtcdBackup` and `EtcdRestore`.
+//!
+//! The cluster controller decides when a backup is due, and starts no rollout while a restore runs. It communicates
+//! with these controllers only through resources.
+//!
+//! - [`backup`]: takes backups, deletes old ones, and finds those that have lost their object
+//! - [`restore`]: rebuilds a control plane, and keeps the hosts with old data out of it
+//! - [`archive`]: the format of a backup; [`keys`]: its age keys; [`storage`]: a directory or S3
+//! - [`hosts`]: runs scripts on machines; [`controller`]: the watches
+
+mod archive;
+mod backup;
+mod controller;
+mod environment;
+mod error;
+mod hosts;
+mod keys;
+mod restore;
+mod storage;
+
+pub use controller::run;
+pub use environment::Settings;

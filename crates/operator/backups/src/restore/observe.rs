@@ -1,0 +1,209 @@
+//! Reads the state of a restore, and of a marked machine.
+
+use futures::future::{OptionFuture, join_all};
+use kube::ResourceExt;
+use kube::api::ListParams;
+use nico_api::etcd_restore::{Mark, Part, RestoreStep};
+use nico_api::kubernetes_cluster::conditions::NODES_HEALTHY;
+use nico_api::reason::ClusterReason;
+use nico_api::{EtcdBackup, EtcdRestore, KubernetesCluster, Machine, condition, labels};
+use nico_cluster_plan::role::Role;
+
+use super::proposal::Host;
+use super::{guard, plan};
+use crate::archive::{self, Manifest};
+use crate::environment::Environment;
+use crate::error::Error;
+use crate::keys::Keys;
+use crate::storage::Repository;
+
+/// The objects that the actions of a restore change.
+pub(super) struct Objects {
+    pub(super) restore: EtcdRestore,
+    pub(super) cluster: Option<KubernetesCluster>,
+    pub(super) control_plane: Vec<Machine>,
+}
+
+pub(super) async fn restore(
+    environment: &Environment,
+    restore: EtcdRestore,
+) -> Result<(plan::Observed, Objects), Error> {
+    let (namespace, name) = (
+        restore.namespace().unwrap_or_default(),
+        &restore.spec.cluster_ref.name,
+    );
+    let cluster = environment
+        .api::<KubernetesCluster>(&namespace)
+        .get_opt(name)
+        .await?;
+    let control_plane = environment
+        .machines(&namespace, name, Role::ControlPlane)
+        .await?;
+    let all: Vec<EtcdRestore> = environment.list(&namespace, &ListParams::default()).await?;
+    let rival = all.iter().find(|it| {
+        it.spec.cluster_ref.name == *name && it.is_running() && it.uid() != restore.uid()
+    });
+    let status = restore.status.clone().unwrap_or_default();
+    let state = cluster
+        .as_ref()
+        .and_then(|it| it.status.clone())
+        .unwrap_or_default();
+    let canceled = match &cluster {
+        _ if restore.metadata.deletion_timestamp.is_some() => {
+            Some("the restore was canceled".to_owned())
+        }
+        None => Some(format!(
+            "KubernetesCluster {name} does not exist; create it first"
+        )),
+        Some(cluster) => (cluster.metadata.deletion_timestamp.as_ref())
+            .map(|_| "the cluster is being deleted".to_owned()),
+    };
+    let backup = restore.spec.backup_ref.as_ref().map(|it| it.name.clone());
+    let manifest = match &backup {
+        Some(backup) if status.step.is_none() && !restore.is_finished() => {
+            match verify(environment, &namespace, backup).await {
+                Err(Error::Failed(cause)) => Some(Err(cause)),
+                other => Some(Ok(other?)),
+            }
+        }
+        _ => None,
+    };
+    let answer = state.restore.filter(|it| it.name == restore.name_any());
+    // A host that is off delays each decision, so only the hosts that matter are asked.
+    let matters = |machine: &Machine| match status.step {
+        _ if restore.is_finished() => false,
+        None => true,
+        Some(RestoreStep::Planned) => restore.is_approved() && backup.is_none(),
+        Some(RestoreStep::Restoring) => answer.is_some(),
+        Some(RestoreStep::Completing | RestoreStep::Undoing) => {
+            machine.metadata.name == status.machine
+        }
+    };
+    let mut hosts = vec![];
+    for machine in &control_plane {
+        let is_selected = state
+            .selected_control_plane_machines
+            .contains(&machine.name_any());
+        let survey =
+            OptionFuture::from(matters(machine).then(|| environment.hosts.survey(machine)));
+        hosts.push(async move {
+            Host {
+                name: machine.name_any(),
+                is_selected,
+                mark: Mark::of(machine),
+                survey: survey.await.flatten(),
+            }
+        });
+    }
+    let hosts = join_all(hosts).await;
+    let nodes = condition::find(&state.conditions, NODES_HEALTHY);
+    let observed = plan::Observed {
+        id: restore.uid().unwrap_or_default(),
+        created: restore
+            .creation_timestamp()
+            .map(|it| it.0)
+            .unwrap_or_default(),
+        machine: restore.spec.machine_ref.as_ref().map(|it| it.name.clone()),
+        is_approved: restore.is_approved(),
+        rival: rival.map(ResourceExt::name_any),
+        is_down: nodes.is_some_and(|it| it.reason == ClusterReason::ClusterUnreachable.as_str()),
+        members: [
+            state.selected_control_plane_machines,
+            state.selected_data_plane_machines,
+        ]
+        .concat(),
+        status,
+        backup,
+        manifest,
+        canceled,
+        answer,
+        hosts,
+    };
+    Ok((
+        observed,
+        Objects {
+            restore,
+            cluster,
+            control_plane,
+        },
+    ))
+}
+
+/// Returns the storage and the keys of a successful backup, which may be one of another cluster.
+pub(super) async fn open_backup(
+    environment: &Environment,
+    namespace: &str,
+    name: &str,
+) -> Result<(Repository, Keys), Error> {
+    let backup = environment
+        .api::<EtcdBackup>(namespace)
+        .get_opt(name)
+        .await?;
+    let Some(backup) = backup.filter(EtcdBackup::is_good) else {
+        return Err(Error::Failed(format!(
+            "there is no successful backup {name}; see `nico etcd backups`"
+        )));
+    };
+    let storage = backup.status.unwrap_or_default().storage;
+    let repository = Repository::open(
+        environment,
+        namespace,
+        &backup.spec.cluster_ref.name,
+        &storage,
+    )
+    .await?;
+    Ok((
+        repository,
+        Keys::read(environment, namespace, &storage).await?,
+    ))
+}
+
+async fn verify(environment: &Environment, namespace: &str, name: &str) -> Result<Manifest, Error> {
+    let (repository, keys) = open_backup(environment, namespace, name).await?;
+    repository
+        .read(name, move |file| archive::verify(file, &keys))
+        .await
+}
+
+pub(super) async fn marked(
+    environment: &Environment,
+    machine: &Machine,
+    mark: Mark,
+) -> guard::Observed {
+    guard::Observed {
+        is_claimed: machine.label(labels::CLUSTER).is_some(),
+        host: if mark.part == Part::First {
+            None
+        } else {
+            environment.hosts.survey(machine).await
+        },
+        has_server: false,
+        mark,
+    }
+}
+
+/// Finds a control plane node of the machine's cluster that has no mark and serves.
+pub(super) async fn server(
+    environment: &Environment,
+    machine: &Machine,
+) -> Result<Option<Machine>, Error> {
+    let (namespace, cluster) = (
+        machine.namespace().unwrap_or_default(),
+        machine.label(labels::CLUSTER).unwrap_or_default(),
+    );
+    for other in environment
+        .machines(&namespace, cluster, Role::ControlPlane)
+        .await?
+    {
+        if Mark::of(&other).is_none()
+            && environment
+                .hosts
+                .survey(&other)
+                .await
+                .is_some_and(|it| it.serves())
+        {
+            return Ok(Some(other));
+        }
+    }
+    Ok(None)
+}

@@ -1,0 +1,71 @@
+//! The list of backups, for `nico etcd backups` and the web UI.
+
+use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
+use nico_api::EtcdBackup;
+use nico_api::machine_operation::OperationPhase;
+use nico_terminal::text::size;
+use nico_terminal::tree::{Branch, Line, Span, Tone, list, set};
+
+use super::text::{age, short};
+
+/// The titles of a backup's name and of its [`cells`].
+pub const TITLES: [&str; 7] = [
+    "Name",
+    "State",
+    "Trigger",
+    "Age",
+    "Size",
+    "Kubernetes",
+    "Commit",
+];
+
+/// Sorts backups from the newest to the oldest.
+pub fn sort(backups: &mut [EtcdBackup]) {
+    backups.sort_by_key(|it| std::cmp::Reverse(it.time()));
+}
+
+/// Describes a backup. The first cell is its state.
+pub fn cells(backup: &EtcdBackup, now: Timestamp) -> Vec<Span> {
+    let status = backup.status.clone().unwrap_or_default();
+    let tone = match backup.phase() {
+        OperationPhase::Pending | OperationPhase::Running => Tone::Busy,
+        OperationPhase::Succeeded => Tone::Good,
+        OperationPhase::Failed => Tone::Bad,
+    };
+    let others = [
+        Some(format!("{:?}", backup.spec.trigger)),
+        Some(age(backup.time(), now)),
+        status.size.map(|it| size(it.unsigned_abs())),
+        status.kubernetes_version,
+        status.commit.map(|it| short(&it).to_owned()),
+    ];
+    let others = others.map(|it| Span::new(Tone::Plain, it.unwrap_or("-".to_owned())));
+    [
+        &[Span::new(tone, format!("{:?}", backup.phase()))],
+        &others[..],
+    ]
+    .concat()
+}
+
+/// Renders the output of `nico etcd backups`.
+pub fn lines(backups: &[EtcdBackup], now: Timestamp, width: usize) -> Vec<Line> {
+    if backups.is_empty() {
+        return list("", &["No backups found.".into()], width);
+    }
+    let row = |backup: &EtcdBackup| {
+        let message = backup.status.iter().flat_map(|it| &it.message);
+        Branch {
+            name: Span::new(Tone::Strong, backup.name_any()),
+            cells: cells(backup, now),
+            notes: Vec::from_iter(message.map(|it| Span::new(Tone::Faint, it))),
+            branches: vec![],
+        }
+    };
+    let titles = TITLES.map(str::to_uppercase);
+    set(
+        &titles.each_ref().map(String::as_str),
+        &Vec::from_iter(backups.iter().map(row)),
+        width,
+    )
+}

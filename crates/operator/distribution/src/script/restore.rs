@@ -1,0 +1,128 @@
+//! The scripts of a backup and a restore. Those of a restore also need systemd, `flock` and `tar`, and can be
+//! repeated after an interruption at any point.
+
+use super::{CONTROL_PLANE, ETCD, HOOKS, INSPECT, RESTART, assemble, quote};
+use crate::Distribution;
+
+const FENCE: &str = include_str!("fence.sh");
+const NODES: &str = include_str!("nodes.sh");
+const RESTORE: &str = include_str!("restore.sh");
+const SNAPSHOT: &str = include_str!("snapshot.sh");
+
+/// The same directory as in `fence.sh`.
+const STATE: &str = "/var/lib/kubelet/nico-restore";
+
+/// Prints the cluster's secrets, and then streams a snapshot of etcd. `snapshot.sh` describes the output.
+pub fn read_backup() -> String {
+    assemble(&[ETCD, SNAPSHOT], "read_backup")
+}
+
+/// Inspects the host, and reports its progress in a restore. [`Survey::parse`](crate::Survey::parse) reads the output.
+pub fn survey() -> String {
+    call("survey", &[])
+}
+
+/// Prints the join token of a k3s or RKE2 server. [`token`](crate::token) reads the output.
+pub fn read_token() -> String {
+    call("read_token", &[])
+}
+
+/// Deletes the Node and the node password of a machine, through the host's own API server.
+pub fn forget_node(name: &str) -> String {
+    call("forget_node", &[name, "node"])
+}
+
+/// Like [`forget_node`], but keeps the Node.
+pub fn forget_node_password(name: &str) -> String {
+    call("forget_node", &[name, "password"])
+}
+
+/// The scripts of one restore.
+#[derive(Clone, Copy, Debug)]
+pub struct Scripts<'a> {
+    /// The ID of the restore.
+    pub id: &'a str,
+    /// The cluster's distribution.
+    pub distribution: Distribution,
+}
+
+impl Scripts<'_> {
+    /// Unpacks a backup from standard input. Unlike the others, this script is an argument of `sh -c`.
+    pub fn receive_backup(self) -> String {
+        format!(
+            "umask 077; d={STATE}/backup.new; rm -rf {STATE}/backup* && mkdir -p $d && tar -x -C $d || \
+             {{ rm -rf $d; exit 1; }}"
+        )
+    }
+
+    /// Records that the received backup is complete.
+    pub fn accept_backup(self) -> String {
+        let id = quote(self.id);
+        format!("sync -f {STATE} && mv {STATE}/backup.new {STATE}/backup-{id}\n")
+    }
+
+    /// Stops Kubernetes, and keeps it from starting, also at boot. The host returns to its old data if an earlier
+    /// restore has not ended on it, unless that is the one that it `keeps`.
+    pub fn stop(self, keeps: Option<&str>) -> String {
+        self.call("stop_host", &[keeps.unwrap_or_default()])
+    }
+
+    /// Starts a stopped host as the only member of etcd, with the received backup, and waits for its API server.
+    /// The old data is kept, and a reboot stops the host again.
+    pub fn restore(self) -> String {
+        self.call("start_alone", &["restore"])
+    }
+
+    /// Like [`Self::restore`], with a copy of the host's own data.
+    pub fn recover(self) -> String {
+        self.call("start_alone", &["recover"])
+    }
+
+    /// Makes a restore or a recovery permanent, and deletes the old data.
+    pub fn complete(self) -> String {
+        self.call("complete_restore", &[])
+    }
+
+    /// Starts the host with the data that it had before, or with that of the restore that it `keeps`.
+    pub fn resume(self, keeps: Option<&str>) -> String {
+        self.call("resume_host", &[keeps.unwrap_or_default()])
+    }
+
+    /// Deletes the etcd data and the credentials of a stopped host.
+    pub fn empty(self) -> String {
+        self.call("empty_host", &[])
+    }
+
+    /// Lets an emptied host join the cluster of the control plane node at `server`. The script contains the token.
+    pub fn release(self, server: &str, token: &str) -> String {
+        self.call("release_host", &[server, token])
+    }
+
+    /// Restarts Kubernetes on a worker. The script contains the token.
+    pub fn restart_worker(self, token: &str) -> String {
+        self.call("restart_worker", &[token])
+    }
+
+    fn call(self, function: &str, arguments: &[&str]) -> String {
+        call(
+            function,
+            &[&[self.id, self.distribution.as_str()], arguments].concat(),
+        )
+    }
+}
+
+fn call(function: &str, arguments: &[&str]) -> String {
+    let parts = [
+        HOOKS,
+        ETCD,
+        CONTROL_PLANE,
+        INSPECT,
+        RESTART,
+        SNAPSHOT,
+        FENCE,
+        RESTORE,
+        NODES,
+    ];
+    let arguments = Vec::from_iter(arguments.iter().copied().map(quote));
+    assemble(&parts, &format!("{function} {}", arguments.join(" ")))
+}

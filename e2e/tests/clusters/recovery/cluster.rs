@@ -1,0 +1,299 @@
+//! A cluster with backups, and what a user does with it.
+
+use std::process::Stdio;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, anyhow, ensure};
+use nico_api::condition;
+use nico_api::kubernetes_cluster::KubernetesClusterStatus;
+use nico_api::kubernetes_cluster::conditions::{READY, ROLLING_OUT};
+use nico_e2e::{Lab, kubeadm_or_skip, nico_binary, say, skipped_without};
+use nico_sandbox::distribution::Distribution;
+use nico_sandbox::flake::SUBDIRECTORY;
+use nico_sandbox::host::Host;
+use nico_sandbox::stack::Stack;
+use nico_sandbox::{Sandbox, manifests};
+use nico_testbed::poll;
+use serde_json::json;
+use tokio::process::Command;
+use tokio::task::block_in_place;
+
+use crate::least_privilege::{NAMESPACE, RBAC, operator_kubeconfig};
+
+const TIMEOUT: Duration = Duration::from_secs(480);
+
+const ENVIRONMENT: &[(&str, &str)] = &[
+    ("NIO_MACHINE_DISCOVERY_INTERVAL", "5s"),
+    ("NIO_RETRY_BASE_DELAY", "1s"),
+    ("NICO_NAMESPACE", NAMESPACE),
+];
+
+/// The kubeconfig from when the cluster was first Ready.
+const OLD_KUBECONFIG: &str = "old.kubeconfig";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    Kubeadm,
+    Simulated(Distribution),
+    SingleK3s,
+}
+
+pub struct Cluster<'a> {
+    pub lab: &'a mut Lab,
+    pub kind: Kind,
+    pub control_plane: Vec<&'static str>,
+    workers: &'static [&'static str],
+    started: Instant,
+}
+
+impl Cluster<'_> {
+    /// Forms a cluster, and runs a scenario on it.
+    pub async fn run(
+        kind: Kind,
+        workers: &'static [&'static str],
+        scenario: impl AsyncFnOnce(&mut Cluster<'_>) -> Result<()>,
+    ) -> Result<()> {
+        let kubeadm = (kind == Kind::Kubeadm).then(kubeadm_or_skip);
+        if matches!(kubeadm, Some(None))
+            || skipped_without(&[("pgrep", "procps"), ("etcdctl", "etcd-client")])
+        {
+            return Ok(());
+        }
+        let control_plane = match kind {
+            Kind::SingleK3s => vec!["cp-01"],
+            Kind::Kubeadm | Kind::Simulated(_) => vec!["cp-01", "cp-02", "cp-03"],
+        };
+        let stack = block_in_place(|| {
+            let mut sandbox = Sandbox::create(&nico_binary()?)?;
+            match (kubeadm.flatten(), kind) {
+                (Some(kubeadm), _) => kubeadm.install(&mut sandbox)?,
+                (None, Kind::Simulated(distribution)) => {
+                    distribution.simulate(sandbox.repository())?;
+                }
+                (None, _) => {}
+            }
+            anyhow::Ok(Stack::start_with(
+                sandbox,
+                ENVIRONMENT,
+                &["--authorization-mode", "RBAC"],
+            )?)
+        })?;
+        let mut lab = Lab::on(stack).await?;
+        lab.apply(RBAC).await?;
+        let kubeconfig = operator_kubeconfig(&lab).await?;
+        lab.stack.set_operator_kubeconfig(kubeconfig);
+        lab.restart_operator()?;
+        lab.run(async |lab| {
+            lab.create_key().await?;
+            let mut cluster = Cluster {
+                lab,
+                kind,
+                control_plane,
+                workers,
+                started: Instant::now(),
+            };
+            let hosts = cluster
+                .control_plane
+                .iter()
+                .copied()
+                .zip(11..)
+                .chain(workers.iter().copied().zip(21..));
+            cluster.add_machines(&Vec::from_iter(hosts)).await?;
+            cluster.apply().await?;
+            cluster.settle("formed").await?;
+            cluster
+                .nico(&["kubeconfig", "home", "--file", OLD_KUBECONFIG])
+                .await?;
+            scenario(&mut cluster).await
+        })
+        .await
+    }
+
+    pub async fn add_machines(&mut self, hosts: &[(&str, u8)]) -> Result<()> {
+        block_in_place(|| self.lab.stack.sandbox_mut().add_hosts(hosts))?;
+        for (name, _) in hosts {
+            let machine = json!({
+                "apiVersion": "nio.homystack.com/v1alpha1", "kind": "Machine", "metadata": {"name": name},
+                "spec": {"ipAddress": self.host(name)?.address(), "sshKeySecretRef": {"name": manifests::KEY_SECRET}},
+            });
+            self.lab.apply(&machine.to_string()).await?;
+        }
+        Ok(())
+    }
+
+    pub async fn apply(&self) -> Result<()> {
+        let sandbox = self.lab.stack.sandbox();
+        let mut cluster = json!({
+            "apiVersion": "nico.homystack.com/v1alpha1", "kind": "KubernetesCluster", "metadata": {"name": "home"},
+            "spec": {
+                "gitRepo": sandbox.repository().url(), "configurationSubdir": SUBDIRECTORY,
+                "controlPlane": {"machines": self.control_plane}, "dataPlane": {"machines": self.workers},
+                "secretDelivery": "Host", "deliverSshKey": false, "rollout": {"minHealthyTime": "1s"}, "backup": {},
+            },
+        });
+        if self.kind == Kind::Kubeadm {
+            cluster["spec"]["controlPlaneEndpoint"] =
+                json!({"host": sandbox.network().virtual_ip(), "virtualIP": true});
+        }
+        self.lab.apply(&cluster.to_string()).await.map(drop)
+    }
+
+    pub fn say(&self, event: &str) {
+        say(&format!(
+            "{:4} s  {event}",
+            self.started.elapsed().as_secs()
+        ));
+    }
+
+    pub fn host(&mut self, name: &str) -> Result<&mut Host> {
+        self.lab
+            .stack
+            .sandbox_mut()
+            .host_mut(name)
+            .context("no such host")
+    }
+
+    /// The output of a shell command that succeeds on a host.
+    pub fn on(&self, name: &str, command: &str) -> Result<String> {
+        let host = self
+            .lab
+            .stack
+            .sandbox()
+            .host(name)
+            .context("no such host")?;
+        let output = block_in_place(|| host.run(command))?;
+        ensure!(
+            output.status.success(),
+            "{name}: {command}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
+        Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    }
+
+    /// Starts `nico`, and returns a future of its output, which is also shown. The error has both streams.
+    pub fn nico(&self, arguments: &[&str]) -> impl Future<Output = Result<String>> + use<> {
+        let started = nico_binary().and_then(|binary| {
+            let mut command = Command::new(binary);
+            command
+                .args(arguments)
+                .arg("--kubeconfig")
+                .arg(self.lab.stack.kubeconfig());
+            command
+                .current_dir(self.lab.kubectl.directory())
+                .kill_on_drop(true);
+            Ok(command
+                .stdout(Stdio::piped())
+                .stderr(Stdio::piped())
+                .spawn()?)
+        });
+        let line = arguments.join(" ");
+        async move {
+            let output = tokio::time::timeout(TIMEOUT, started?.wait_with_output()).await;
+            let output = output.with_context(|| format!("nico {line}"))??;
+            let text = String::from_utf8([output.stdout, output.stderr].concat())?;
+            say(&format!("$ nico {line}\n{text}"));
+            ensure!(output.status.success(), "nico {line}: {text}");
+            Ok(text)
+        }
+    }
+
+    /// Asks the API server on a host, with the old kubeconfig.
+    pub async fn kubectl(&self, host: &str, arguments: &str) -> Result<String> {
+        let address = self
+            .lab
+            .stack
+            .sandbox()
+            .host(host)
+            .context("no such host")?
+            .address();
+        let line =
+            format!("--kubeconfig={OLD_KUBECONFIG} --server=https://{address}:6443 {arguments}");
+        self.lab.kubectl(&Vec::from_iter(line.split(' '))).await
+    }
+
+    pub async fn write(&self, host: &str, name: &str) -> Result<()> {
+        self.kubectl(host, &format!("create configmap {name}"))
+            .await
+            .map(drop)
+    }
+
+    pub async fn has(&self, host: &str, name: &str) -> Result<bool> {
+        let found = self
+            .kubectl(host, &format!("get configmap {name} --ignore-not-found"))
+            .await?;
+        Ok(found.contains(name))
+    }
+
+    pub async fn wait_for<T>(
+        &self,
+        what: &str,
+        look: impl AsyncFn(&KubernetesClusterStatus) -> Result<T>,
+    ) -> Result<T> {
+        let look = async || {
+            let cluster = self.lab.clusters().get("home").await?;
+            let status = cluster.status.context("there is no status")?;
+            ensure!(
+                status.observed_generation == cluster.metadata.generation,
+                "the status is outdated"
+            );
+            look(&status).await
+        };
+        let found = poll(TIMEOUT, |_| Duration::from_millis(500), look).await;
+        found.map_err(|last| anyhow!("waited for {what}: {last:?}"))
+    }
+
+    /// Waits until every machine is ready, etcd has exactly the control plane nodes, and no restore keeps one out.
+    pub async fn settle(&self, event: &str) -> Result<()> {
+        self.wait_for(event, async |status| {
+            let members = status.etcd.iter().flat_map(|it| &it.members);
+            let mut members = Vec::from_iter(
+                members.map(|it| it.machine.as_deref().filter(|_| it.healthy).unwrap_or("?")),
+            );
+            members.sort_unstable();
+            let is_ready = condition::is_true(&status.conditions, READY)
+                && !condition::is_true(&status.conditions, ROLLING_OUT);
+            ensure!(
+                is_ready && members == self.control_plane,
+                "{members:?} {:?}",
+                status.conditions
+            );
+            for machine in &self.control_plane {
+                let labels = self
+                    .lab
+                    .machines()
+                    .get(machine)
+                    .await?
+                    .metadata
+                    .labels
+                    .unwrap_or_default();
+                ensure!(
+                    !labels.contains_key(nico_api::labels::RESTORE),
+                    "{machine} is still marked"
+                );
+            }
+            Ok(())
+        })
+        .await?;
+        self.say(event);
+        Ok(())
+    }
+
+    /// Checks through every control plane node that one ConfigMap exists, and another does not.
+    pub async fn expect(&self, present: &str, absent: &str) -> Result<()> {
+        for host in &self.control_plane {
+            let found = self
+                .wait_for(host, async |_| {
+                    Ok((
+                        self.has(host, present).await?,
+                        self.has(host, absent).await?,
+                    ))
+                })
+                .await?;
+            ensure!(
+                found == (true, false),
+                "{host} has {present} and {absent}: {found:?}"
+            );
+        }
+        Ok(())
+    }
+}

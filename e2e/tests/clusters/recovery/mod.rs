@@ -1,0 +1,79 @@
+//! Backups, restores and the recovery from a lost quorum, on real kubeadm and on the simulated distributions.
+
+mod cluster;
+mod steps;
+
+use anyhow::Result;
+use nico_sandbox::distribution::Distribution::{self, K0s, K3s, Rke2};
+
+use cluster::{Cluster, Kind};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn kubeadm_recovers_from_a_lost_quorum() -> Result<()> {
+    Cluster::run(Kind::Kubeadm, &[], steps::recover).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn kubeadm_is_restored_onto_empty_hosts() -> Result<()> {
+    Cluster::run(Kind::Kubeadm, &["w-01"], async |cluster| {
+        steps::restore_onto_empty_hosts(cluster).await?;
+        steps::run_pods(cluster).await?;
+        steps::undo_a_failed_restore(cluster).await?;
+        steps::restore_without_the_hook(cluster).await
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn kubeadm_is_restored_after_its_deletion() -> Result<()> {
+    Cluster::run(Kind::Kubeadm, &["w-01"], async |cluster| {
+        steps::restore_a_deleted_cluster(cluster).await?;
+        steps::run_pods(cluster).await
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn k3s_survives_each_loss() -> Result<()> {
+    Cluster::run(Kind::Simulated(K3s), &["w-01"], async |cluster| {
+        steps::refuse_bad_backups(cluster).await?;
+        steps::recover(cluster).await?;
+        steps::undo_a_failed_restore(cluster).await?;
+        steps::restore_onto_new_machines(cluster).await?;
+        steps::restore_a_deleted_cluster(cluster).await
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn k3s_is_backed_up_before_an_upgrade_and_in_flat_memory() -> Result<()> {
+    Cluster::run(Kind::SingleK3s, &[], async |cluster| {
+        steps::back_up_before_an_upgrade(cluster).await?;
+        steps::back_up_two_gigabytes(cluster).await
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn rke2_recovers_and_is_restored() -> Result<()> {
+    recover_and_restore(Rke2).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn k0s_recovers_and_is_restored() -> Result<()> {
+    recover_and_restore(K0s).await
+}
+
+async fn recover_and_restore(distribution: Distribution) -> Result<()> {
+    Cluster::run(Kind::Simulated(distribution), &["w-01"], async |cluster| {
+        steps::recover(cluster).await?;
+        steps::restore_onto_empty_hosts(cluster).await
+    })
+    .await
+}
