@@ -14,6 +14,7 @@ use nico_sandbox::kubeadm::WORKLOAD;
 use tokio::task::block_in_place;
 
 use super::cluster::Cluster;
+use crate::bring_up::BY_HAND;
 
 const RESTORE: [&str; 4] = ["etcd", "restore", "home", "--yes"];
 
@@ -113,6 +114,7 @@ pub async fn restore_onto_empty_hosts(cluster: &mut Cluster<'_>) -> Result<()> {
     }
     for name in cluster.control_plane.clone() {
         block_in_place(|| anyhow::Ok(cluster.host(name)?.power_on()?))?;
+        cluster.on(name, BY_HAND)?;
     }
     let asked = Instant::now();
     cluster.nico(&RESTORE).await?;
