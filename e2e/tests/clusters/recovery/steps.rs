@@ -323,9 +323,9 @@ pub async fn back_up_before_an_upgrade(cluster: &mut Cluster<'_>) -> Result<()> 
 }
 
 pub async fn back_up_two_gigabytes(cluster: &mut Cluster<'_>) -> Result<()> {
-    // etcd's default quota is 2 GiB.
+    // etcd's default quota is 2 GiB, and its file grows faster than its values.
     let fill = "cd /var/lib/rancher/k3s/server/tls/etcd && head -c 1500000 /dev/urandom >/tmp/value && \
-        for key in $(seq 1335); do \
+        while [ $(stat -c %s ../../db/etcd/member/snap/db) -lt 2060000000 ]; do key=$((key + 1)); \
             etcdctl --cacert server-ca.crt --cert client.crt --key client.key --command-timeout 60s put /fill/$key </tmp/value || exit; \
         done";
     cluster.on("cp-01", fill)?;
