@@ -23,4 +23,4 @@ pub use old_kubectl::old_kubectl;
 pub use one_host::OneHost;
 pub use process::{Process, output};
 pub use rights::{asked_for, rights_of};
-pub use waiting::{condition, eventually, reason};
+pub use waiting::{commit_runs, condition, eventually, reason};

@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::api::Api;
+use nico_api::KubernetesCluster;
 use nico_testbed::poll;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -20,7 +21,7 @@ const PERIOD: Duration = Duration::from_millis(100);
 /// Looks until `look` gives something.
 ///
 /// # Errors
-/// When it gave nothing for two minutes; the last error of `look`, if it had one.
+/// When it gave nothing for three minutes; the last error of `look`, if it had one.
 pub async fn eventually<T>(
     what: &str,
     mut look: impl AsyncFnMut() -> Result<Option<T>>,
@@ -63,6 +64,34 @@ where
         condition.type_ == kind && condition.reason == reason
     })
     .await
+}
+
+/// Waits until every node of a cluster runs a commit, and the cluster is Ready. The deadline is for each node,
+/// because a whole rollout takes minutes on a busy machine.
+///
+/// # Errors
+/// When no further node gets the commit.
+pub async fn commit_runs(api: &Api<KubernetesCluster>, name: &str, commit: &str) -> Result<()> {
+    let mut updated = 0;
+    loop {
+        let what = format!("more than {updated} nodes of {name} run {commit}");
+        let is_finished = eventually(&what, async || {
+            let status = api.get(name).await?.status.unwrap_or_default();
+            if status.revision.is_some_and(|it| it.commit == commit) {
+                return Ok(Some(true));
+            }
+            match status.rollout {
+                Some(it) if it.target_commit == commit && it.updated > updated => {
+                    updated = it.updated;
+                    Ok(Some(false))
+                }
+                _ => Ok(None),
+            }
+        });
+        if is_finished.await? {
+            return condition(api, name, "Ready", "True").await.map(drop);
+        }
+    }
 }
 
 async fn wait<K>(

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use anyhow::{Context, Result, ensure};
 use kube::Api;
 use nico_api::KubernetesCluster;
-use nico_e2e::{condition, eventually, output, skipped, skipped_without};
+use nico_e2e::{commit_runs, output, skipped, skipped_without};
 use nico_git::test_server::GitServer;
 use nico_sandbox::tutorial::REPOSITORY;
 use serde_json::json;
@@ -53,21 +53,8 @@ pub(crate) fn poll_every_second(laptop: &Laptop) -> Result<()> {
 pub(crate) async fn rolled_out(laptop: &Laptop) -> Result<()> {
     let commit = shell(laptop, "git -C clusters rev-parse origin/main")?;
     let clusters: Api<KubernetesCluster> = Api::default_namespaced(laptop.client().await?);
-    let ready = async {
-        eventually("the commit runs", async || {
-            let revision = clusters
-                .get("home")
-                .await?
-                .status
-                .and_then(|it| it.revision);
-            Ok(revision.filter(|it| it.commit == commit.trim()))
-        })
-        .await?;
-        condition(&clusters, "home", "Ready", "True").await
-    };
-    ready
+    commit_runs(&clusters, "home", commit.trim())
         .await
-        .map(drop)
         .with_context(|| format!("{:?}", laptop.expect("status", -1, "")))
 }
 
