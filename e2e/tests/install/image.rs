@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use nico_e2e::{Helm, Lab, Process, condition, nico_binary, output, reason, skipped_without};
+use nico_e2e::{Helm, Lab, Process, commit_runs, condition, nico_binary, output, skipped_without};
 use nico_sandbox::FIVE_HOSTS;
 use nico_testbed::manual::{self, ROOT};
 
@@ -39,12 +39,13 @@ fn build(folder: &Path) -> Result<PathBuf> {
     Ok(folder.join("bundle"))
 }
 
-/// Installs the chart as the manual says, for a repository in a folder and without a binary cache.
+/// Installs the chart as the manual says, for a repository in a folder, with backups and without a binary cache.
 fn install(lab: &Lab, helm: &Helm) -> Result<()> {
     let repository = lab.stack.sandbox().directory().join("repository");
     let printed = manual::marked("chart")[0].calls("helm")[0][1..].join(" ");
     let values = format!(
         "env.NIO_ALLOW_FILE_URLS=true,env.NIO_MACHINE_DISCOVERY_INTERVAL=5s,nixConfig.substitute=false,nixConfig.min-free=1M,\
+         volumes.backups.persistent=true,\
          extraVolumes[0].name=git,extraVolumes[0].hostPath.path={},\
          extraVolumeMounts[0].name=git,extraVolumeMounts[0].mountPath=/srv/git,crds.install=false",
         repository.display()
@@ -76,21 +77,16 @@ async fn the_operator_of_the_image_makes_a_cluster_and_every_query_answers() -> 
         lab.create_machines().await?;
         lab.apply(
             &lab.cluster("home")
-                .replace(&lab.stack.sandbox().repository().url(), "file:///srv/git"),
+                .replace(&lab.stack.sandbox().repository().url(), "file:///srv/git")
+                .replace("spec:\n", "spec:\n  backup: {}\n"),
         )
         .await?;
         condition(&lab.clusters(), "home", "Ready", "True").await?;
         let repository = lab.stack.sandbox().repository();
         repository.write("README.md", "The cluster at home.\n")?;
-        repository.commit("Add a README")?;
-        lab.kubectl(&[
-            "annotate",
-            "kcluster",
-            "home",
-            "nio.homystack.com/reconcile-at=now",
-        ])
-        .await?;
-        reason(&lab.clusters(), "home", "RollingOut", "Finished").await?;
+        let commit = lab.push("home", "Add a README").await?;
+        commit_runs(&lab.clusters(), "home", &commit).await?;
+        condition(&lab.clusters(), "home", "BackedUp", "True").await?;
         ensure!(!operator.log().contains("found problems with"));
 
         let versions = output(pod.exec(lab).args(["nico", "version"]))?;
