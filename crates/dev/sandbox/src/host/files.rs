@@ -12,9 +12,11 @@ use crate::state::{StateError, file_error};
 pub(super) const PATH: &str =
     "/opt/nico/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
+/// OpenSSH's default key exchange, sntrup761, would take several percent of a sandbox's CPU time.
 const SSHD_CONFIG: &str = "\
 ListenAddress 0.0.0.0:22
 HostKey /etc/ssh/ssh_host_ed25519_key
+KexAlgorithms -sntrup761*
 AuthorizedKeysFile .ssh/authorized_keys /etc/ssh/authorized_keys /etc/ssh/authorized_keys.d/%u
 PermitRootLogin prohibit-password
 PasswordAuthentication no
