@@ -177,6 +177,7 @@ async fn a_first_control_plane_with_a_new_disk_joins_its_old_cluster() -> Result
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_cluster_forms_although_a_machine_loses_its_power_meanwhile() -> Result<()> {
     if skipped() {
         return Ok(());

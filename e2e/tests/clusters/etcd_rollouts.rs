@@ -119,6 +119,7 @@ async fn follow(lab: &Lab, commit: &str) -> Result<Vec<String>> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_push_rolls_five_nodes_and_no_write_is_lost() -> Result<()> {
     if skipped() {
         return Ok(());

@@ -53,6 +53,7 @@ fn install(environment: &Path) -> Result<(), String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn the_official_python_client_finds_what_it_expects() -> Result<()> {
     let directory = TempDir::new()?;
     let environment = directory.path().join("venv");

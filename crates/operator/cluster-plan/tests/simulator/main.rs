@@ -41,7 +41,10 @@ use coverage::Coverage;
 use run::Script;
 
 /// The default total number of steps of all random runs.
-const STEPS: u64 = 500_000;
+const STEPS: u64 = 150_000;
+
+/// So many steps must reach every situation of [`coverage`].
+const COVERING_STEPS: u64 = 500_000;
 
 /// The seed of the first run.
 const SEED: u64 = 1;
@@ -66,7 +69,17 @@ fn from_environment(name: &str) -> Option<u64> {
 
 #[test]
 fn no_rollout_breaks_a_cluster_and_every_rollout_finishes() {
-    let steps = from_environment("NICO_SIMULATOR_STEPS").unwrap_or(STEPS);
+    simulate(from_environment("NICO_SIMULATOR_STEPS").unwrap_or(STEPS));
+}
+
+#[test]
+#[ignore = "run it with ./scripts/test --long"]
+fn random_runs_reach_every_situation() {
+    simulate(COVERING_STEPS);
+}
+
+#[expect(clippy::print_stdout, reason = "a part of the tests above")]
+fn simulate(steps: u64) {
     let first = from_environment("NICO_SIMULATOR_SEED").unwrap_or(SEED);
     println!("NICO_SIMULATOR_SEED={first}");
     let started = Instant::now();
@@ -92,7 +105,7 @@ fn no_rollout_breaks_a_cluster_and_every_rollout_finishes() {
         println!("\nNICO_SIMULATOR_STEPS=1 NICO_SIMULATOR_SEED={seed}\n{violation}\n{script:?}");
     }
     assert_eq!(totals.failures, BTreeMap::new());
-    if steps >= STEPS {
+    if steps >= COVERING_STEPS {
         assert_eq!(
             totals.coverage.missing(),
             [],

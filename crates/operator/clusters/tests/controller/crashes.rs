@@ -1,7 +1,7 @@
 //! Crashes the operator after its 1st, 2nd, … nth write to each API server, then starts a new operator.
 //! Every run must reach the same final state as a run without a crash.
 //!
-//! By default every seventh write is a crash point, with a different offset in each scenario. Set
+//! Only some writes are crash points, with a different offset in each scenario. Set
 //! `NICO_CRASH_EVERY=1` to test all writes.
 
 use std::collections::BTreeMap;
@@ -32,7 +32,7 @@ const TIMEOUT: Duration = Duration::from_secs(240);
 const CONCURRENT_RUNS: usize = 4;
 
 /// Distance between the writes that are tested as crash points.
-const EVERY: u64 = 7;
+const EVERY: u64 = 21;
 
 /// Interval between checks of whether a run has finished.
 const POLL: Duration = Duration::from_millis(300);
@@ -422,9 +422,19 @@ async fn crash_at_writes(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_crash_at_any_write_converges_to_the_same_state() {
+    let every = std::env::var("NICO_CRASH_EVERY").map_or(EVERY, |text| text.parse().unwrap());
+    crash_in_each_scenario(every).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn a_crash_at_every_seventh_write_converges_to_the_same_state() {
+    crash_in_each_scenario(7).await;
+}
+
+async fn crash_in_each_scenario(every: u64) {
     let scenarios = scenarios();
     let permits = Semaphore::new(CONCURRENT_RUNS);
-    let every = std::env::var("NICO_CRASH_EVERY").map_or(EVERY, |text| text.parse().unwrap());
     let rows = (1..)
         .zip(&scenarios)
         .map(|(number, scenario)| crash_at_writes(scenario, (number, every), &permits));

@@ -106,6 +106,7 @@ async fn rollout_with_three_control_planes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn rollout_with_three_control_planes_and_fifty_workers() {
     run_lifecycle(3, 50).await;
 }
