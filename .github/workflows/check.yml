@@ -25,8 +25,7 @@ jobs:
       - run: .ci/run
         env:
           NICO_E2E_K3S: /opt/k3s/k3s
-      - run: scripts/check-features
-      - run: scripts/test --long --cargo-profile ci
+      - run: .ci/long
 
   # The other job has only a fake nixpkgs, and evaluation cannot tell whether the kernel has a driver.
   example-flake:
