@@ -43,7 +43,7 @@ use run::Script;
 /// The default total number of steps of all random runs.
 const STEPS: u64 = 150_000;
 
-/// So many steps must reach every situation of [`coverage`].
+/// With this many steps or more, the runs must reach every situation in [`coverage`].
 const COVERING_STEPS: u64 = 500_000;
 
 /// The seed of the first run.
@@ -78,7 +78,7 @@ fn random_runs_reach_every_situation() {
     simulate(COVERING_STEPS);
 }
 
-#[expect(clippy::print_stdout, reason = "a part of the tests above")]
+#[expect(clippy::print_stdout, reason = "prints the seed and each failing run")]
 fn simulate(steps: u64) {
     let first = from_environment("NICO_SIMULATOR_SEED").unwrap_or(SEED);
     println!("NICO_SIMULATOR_SEED={first}");
