@@ -41,6 +41,12 @@ impl Operation {
         }
     }
 
+    /// Whether the operation has not ended, and has no approval or an expired one.
+    pub(super) fn awaits_approval(&self, now: Timestamp) -> bool {
+        self.finished_at.is_none()
+            && (!self.is_approved || self.permit_expires.is_some_and(|it| it <= now))
+    }
+
     /// Returns `None` for an operation that needs no approval.
     pub(super) fn of(operation: &MachineOperation) -> Option<Self> {
         let status = operation.status.as_ref();

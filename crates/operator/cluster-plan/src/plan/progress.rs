@@ -10,6 +10,8 @@ use nico_api::reason::ConfigurationReason as Reason;
 
 use super::drift;
 
+const UNRECONCILED: &str = "configuration has not been reconciled yet";
+
 /// The progress of a machine's NixosConfiguration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ConfigurationState {
@@ -50,6 +52,15 @@ pub struct Progress {
     pub step: Option<Step>,
     /// The error that keeps the configuration from being applied.
     pub error: ApplyError,
+}
+
+impl Progress {
+    /// The message, with its reason only if something is wrong; `None` before the first attempt.
+    pub(super) fn activity(&self) -> Option<&str> {
+        let ordinary = self.message.strip_prefix(Reason::InProgress.as_str());
+        let activity = ordinary.and_then(|it| it.strip_prefix(": "));
+        (self.message != UNRECONCILED).then(|| activity.unwrap_or(&self.message))
+    }
 }
 
 /// The kind of error that keeps a configuration from being applied.
@@ -123,7 +134,7 @@ pub(super) fn state_of(existing: &NixosConfiguration, ever_ran: bool) -> Configu
     let progress = Progress {
         message: match ready {
             Some(ready) => format!("{}: {}", ready.reason, ready.message),
-            None => "configuration has not been reconciled yet".to_owned(),
+            None => UNRECONCILED.to_owned(),
         },
         step: attempt.and_then(|attempt| attempt.step),
         error: if is_about_this_spec && condition::is_true(&status.conditions, STALLED) {

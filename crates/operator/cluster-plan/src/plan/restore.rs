@@ -2,21 +2,28 @@
 //!
 //! The restore's own controller stops the hosts and replaces their data.
 
+use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::EtcdRestore;
 use nico_api::etcd_restore::RestoreInProgress;
+use nico_api::kubernetes_cluster::Change;
 
+use super::disruptive_operation::Operation;
 use super::health_check::HealthCheck;
 use super::readiness::ConfigurationState::{
     Absent, Applied, Behind, New, Removing, Staged, Staging,
 };
-use super::readiness::MachineState;
+use super::readiness::{MachineState, Progress};
 use super::rollout::{Move, Permit, RolloutInput, RolloutPlan, State};
 
 /// The plan that takes the place of the rollout's.
 pub(super) fn plan(input: &RolloutInput<'_>, restore: &EtcdRestore) -> RolloutPlan {
     let step = first(input.machines, restore).and_then(|machine| {
-        let step = next(machine, restore, Permit::for_restore(input, restore)?)?;
+        let permit = Permit::for_restore(input, restore)?;
+        let step = match reboot(machine, restore, input.now) {
+            Some(operation) => Move::Approve(operation.clone(), permit),
+            None => next(machine, restore, permit)?,
+        };
         Some((machine.machine.clone(), step))
     });
     RolloutPlan {
@@ -31,22 +38,29 @@ pub(super) fn plan(input: &RolloutInput<'_>, restore: &EtcdRestore) -> RolloutPl
 
 /// The value of `status.restore`.
 pub(super) fn progress(members: &[MachineState], restore: &EtcdRestore) -> RestoreInProgress {
-    let waits_for = first(members, restore).and_then(|machine| match &machine.configuration {
-        New(progress) => Some(progress.message.clone()),
+    let is_awaited = |machine: &&MachineState| match &machine.configuration {
+        New(_) => true,
         // An activation that is still running could be rolled back in the middle of the restore.
-        Behind(progress) if !progress.error.is_failure() => Some(progress.message.clone()),
-        _ if needs_system(restore) => Some(
-            machine
-                .progress()
-                .map_or("its system is not active yet".to_owned(), |it| {
-                    it.message.clone()
-                }),
-        ),
-        _ => None,
-    });
+        Behind(progress) if !progress.error.is_failure() => true,
+        _ => needs_system(restore),
+    };
+    let waits_for = first(members, restore).filter(is_awaited).map(activity);
     RestoreInProgress {
         name: restore.name_any(),
         waits_for,
+    }
+}
+
+fn activity(machine: &MachineState) -> String {
+    let activity = machine.progress().and_then(Progress::activity);
+    match (activity, &machine.configuration) {
+        (Some(activity), _) => activity.to_owned(),
+        (None, Applied) if machine.awaits_reboot => format!(
+            "it takes effect after a reboot; run `nico machines reboot {}`",
+            machine.machine
+        ),
+        (None, Applied) => "looking for Kubernetes in it".to_owned(),
+        (None, _) => "starting".to_owned(),
     }
 }
 
@@ -57,6 +71,16 @@ fn first<'a>(machines: &'a [MachineState], restore: &EtcdRestore) -> Option<&'a 
 
 fn needs_system(restore: &EtcdRestore) -> bool {
     restore.status.iter().any(|it| it.needs_system)
+}
+
+/// A user's request to reboot the first node. It disrupts nothing while the host has no Kubernetes.
+fn reboot<'a>(
+    machine: &'a MachineState,
+    restore: &EtcdRestore,
+    now: Timestamp,
+) -> Option<&'a Operation> {
+    let mut requested = machine.operations.iter().filter(|_| needs_system(restore));
+    requested.find(|it| it.change() == Change::Reboot && it.awaits_approval(now))
 }
 
 /// A host that runs Kubernetes keeps its system, even if another commit is desired.
@@ -85,3 +109,6 @@ fn next(machine: &MachineState, restore: &EtcdRestore, permit: Permit) -> Option
         New(_) | Staging(_) | Removing => None,
     }
 }
+
+#[cfg(test)]
+mod tests;
