@@ -48,8 +48,8 @@ pub(super) async fn create(arguments: Create) -> anyhow::Result<()> {
         &arguments.cluster,
     );
     let cluster = management.cluster(name).await?;
-    let request = EtcdBackup::request(&cluster, Trigger::Manual, Timestamp::now());
-    let backup = submit(&management, &request).await?;
+    let request = |time| EtcdBackup::request(&cluster, Trigger::Manual, time);
+    let backup = submit(&management, request).await?;
     Screen::new().say(&format!("Backing up {name} as {}", backup.name_any()))?;
     let backup = follow(&management, &backup, |it| Ok(it.is_finished())).await?;
     let status = backup.status.clone().unwrap_or_default();

@@ -9,6 +9,7 @@ use std::pin::pin;
 use anyhow::{Context, bail};
 use clap::{Args, Subcommand};
 use futures::TryStreamExt;
+use jiff::{SignedDuration, Timestamp};
 use kube::api::PostParams;
 use kube::core::NamespaceResourceScope;
 use kube::runtime::{WatchStreamExt, watcher};
@@ -59,20 +60,26 @@ trait Request:
 impl Request for nico_api::EtcdBackup {}
 impl Request for nico_api::EtcdRestore {}
 
-async fn submit<K: Request>(management: &Management, request: &K) -> anyhow::Result<K> {
-    match management
-        .api::<K>()
-        .create(&PostParams::default(), request)
-        .await
-    {
-        Err(kube::Error::Api(status)) if status.code == 404 => {
-            bail!(
-                "the CRD for {} is not installed; run: nico crds | kubectl apply -f -",
-                K::kind(&())
-            )
+/// Creates the request for the current second, which is part of its name, or for the next second that is free.
+async fn submit<K: Request>(
+    management: &Management,
+    request: impl Fn(Timestamp) -> K,
+) -> anyhow::Result<K> {
+    let (api, kind, mut time) = (management.api::<K>(), K::kind(&()), Timestamp::now());
+    loop {
+        let request = request(time);
+        match api.create(&PostParams::default(), &request).await {
+            Err(kube::Error::Api(status)) if status.is_already_exists() => {
+                time += SignedDuration::from_secs(1);
+            }
+            Err(kube::Error::Api(status)) if status.code == 404 => {
+                bail!("the CRD for {kind} is not installed; run: nico crds | kubectl apply -f -")
+            }
+            created => {
+                return created
+                    .with_context(|| format!("cannot create {kind} {}", request.name_any()));
+            }
         }
-        created => created
-            .with_context(|| format!("cannot create {} {}", K::kind(&()), request.name_any())),
     }
 }
 

@@ -2,7 +2,6 @@
 
 use anyhow::{Context, ensure};
 use clap::Args;
-use jiff::Timestamp;
 use kube::ResourceExt;
 use kube::api::{DeleteParams, Patch, PatchParams};
 use nico_api::machine_operation::OperationPhase;
@@ -94,7 +93,7 @@ async fn run(
         backup_ref: backup.map(|name| LocalReference { name }),
         machine_ref: common.machine.clone().map(|name| LocalReference { name }),
     };
-    let restore = submit(management, &EtcdRestore::request(spec, Timestamp::now())).await?;
+    let restore = submit(management, |time| EtcdRestore::request(spec.clone(), time)).await?;
     let id = restore.name_any();
     let has_plan = |it: &EtcdRestore| it.status.iter().any(|it| it.step.is_some());
     let confirmed = async {

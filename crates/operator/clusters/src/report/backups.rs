@@ -22,7 +22,7 @@ pub const TITLES: [&str; 7] = [
 
 /// Sorts backups from the newest to the oldest.
 pub fn sort(backups: &mut [EtcdBackup]) {
-    backups.sort_by_key(|it| std::cmp::Reverse(it.time()));
+    backups.sort_by_key(|it| std::cmp::Reverse((it.time(), it.name_any())));
 }
 
 /// Describes a backup. The first cell is its state.
