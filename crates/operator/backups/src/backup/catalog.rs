@@ -1,6 +1,5 @@
 //! Keeps the EtcdBackups of each cluster in step with its storage.
 
-use std::collections::HashMap;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -12,16 +11,16 @@ use kube::{Api, ResourceExt};
 use nico_api::etcd_backup::Storage;
 use nico_api::machine_operation::OperationPhase;
 use nico_api::{EtcdBackup, EtcdBackupStatus, KubernetesCluster};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
 
+use super::schedule::{Key, Listing, Schedule};
 use super::{STORAGE_LOCK, report, retention};
 use crate::environment::Environment;
 use crate::error::Error;
 use crate::storage::{Record, Repository};
 
-/// Interval at which the storage is listed, and the one after an error.
-const INTERVAL: Duration = Duration::from_hours(1);
-const RETRY: Duration = Duration::from_secs(30);
+/// Time limit for listing the storage of one cluster.
+const TIMEOUT: Duration = Duration::from_mins(2);
 
 pub(super) fn storage_of(cluster: &KubernetesCluster) -> Storage {
     cluster
@@ -71,8 +70,9 @@ pub(super) async fn delete_expired(
         backups_of(environment, cluster).await?,
     );
     let keep = cluster.spec.backup.clone().unwrap_or_default().keep;
+    let restores = environment.list(&namespace, &ListParams::default()).await?;
     let mut result = Ok(());
-    for backup in retention::expired(&backups, keep) {
+    for backup in retention::expired(&backups, keep, &restores) {
         let delete = async {
             if let Some(status) = backup.status.as_ref().filter(|_| backup.is_good()) {
                 let repository = Repository::open(
@@ -95,7 +95,7 @@ pub(super) async fn delete_expired(
     result
 }
 
-/// Lists the storage of each cluster when its spec changes, when one of its EtcdBackups is deleted, and every hour.
+/// Lists the storage of each cluster whenever the [`Schedule`] says so.
 pub(crate) async fn follow_storage(environment: &Environment) {
     let client = &environment.context.client;
     let clusters = watcher(
@@ -108,54 +108,48 @@ pub(crate) async fn follow_storage(environment: &Environment) {
         watcher::Config::default(),
     );
     let mut backups = pin!(backups.default_backoff());
-    // The UID and the generation of each cluster, and when it is due.
-    let mut known = HashMap::new();
+    let mut schedule = Schedule::default();
     loop {
-        let next = known.values().map(|(_, due)| *due).min();
         tokio::select! {
             Some(cluster) = clusters.next() => if let Ok(cluster) = cluster {
-                let key = (cluster.namespace().unwrap_or_default(), cluster.name_any());
-                let version = (cluster.uid(), cluster.metadata.generation);
-                if known.get(&key).is_none_or(|(seen, _)| *seen != version) {
-                    known.insert(key, (version, Instant::now()));
-                }
+                schedule.observe(&cluster.metadata, Instant::now());
             },
             Some(event) = backups.next() => if let Ok(watcher::Event::Delete(backup)) = event {
-                let neighbors = known.iter_mut().filter(|((namespace, _), _)| backup.metadata.namespace.as_ref() == Some(namespace));
-                neighbors.for_each(|(_, (_, due))| *due = Instant::now() + Duration::from_secs(1));
+                schedule.refresh(&backup.namespace().unwrap_or_default(), Instant::now());
             },
-            () = tokio::time::sleep_until(next.unwrap_or_else(|| Instant::now() + INTERVAL)) => {
-                let due = Vec::from_iter(known.extract_if(|_, (_, due)| *due <= Instant::now()));
-                for ((namespace, name), (version, _)) in due {
-                    let delay = match timeout(RETRY * 4, import(environment, &namespace, &name)).await {
-                        Ok(Ok(false)) => continue,
-                        Ok(Ok(true)) => INTERVAL,
-                        Ok(Err(error)) => {
-                            tracing::warn!(namespace, cluster = name, %error, "cannot list the stored backups");
-                            RETRY
-                        }
-                        Err(_) => RETRY,
-                    };
-                    known.insert((namespace, name), (version, Instant::now() + delay));
+            () = sleep_until(schedule.next(Instant::now())) => {
+                for cluster in schedule.due(Instant::now()) {
+                    let listing = list(environment, &cluster).await;
+                    schedule.record(&cluster, listing, Instant::now());
                 }
             }
         }
     }
 }
 
-/// Creates an EtcdBackup for each stored backup that has none, and fails those whose files are gone. Returns whether
-/// the cluster exists.
-async fn import(environment: &Environment, namespace: &str, name: &str) -> Result<bool, Error> {
+async fn list(environment: &Environment, (namespace, name): &Key) -> Listing {
+    match timeout(TIMEOUT, import(environment, namespace, name)).await {
+        Ok(Ok(listing)) => listing,
+        Ok(Err(error)) => {
+            tracing::warn!(namespace, cluster = name, %error, "cannot list the stored backups");
+            Listing::Failed
+        }
+        Err(_) => Listing::Failed,
+    }
+}
+
+/// Creates an EtcdBackup for each stored backup that has none, and fails those whose files are gone.
+async fn import(environment: &Environment, namespace: &str, name: &str) -> Result<Listing, Error> {
     let Some(cluster) = environment
         .api::<KubernetesCluster>(namespace)
         .get_opt(name)
         .await?
     else {
-        return Ok(false);
+        return Ok(Listing::NoCluster);
     };
     let storage = storage_of(&cluster);
     if storage.s3.is_none() && environment.directory.is_none() {
-        return Ok(true);
+        return Ok(Listing::Complete);
     }
     let _lock = environment.lock(STORAGE_LOCK, namespace, name).await;
     let repository = Repository::open(environment, namespace, name, &storage).await?;
@@ -177,14 +171,14 @@ async fn import(environment: &Environment, namespace: &str, name: &str) -> Resul
             report(environment, backup, &status).await?;
         }
     }
-    let mut result = Ok(true);
+    let mut result = Ok(());
     for backup in &stored {
         let existing = backups
             .iter()
             .find(|it| it.metadata.name.as_ref() == Some(backup));
         let add = async {
             let Some(mut record) = repository.record(backup).await? else {
-                return Ok(true);
+                return Ok(());
             };
             record.spec.cluster_ref.name = name.to_owned();
             let object = match existing {
@@ -202,13 +196,12 @@ async fn import(environment: &Environment, namespace: &str, name: &str) -> Resul
                 &object,
                 &status_of(record, backup, &repository, storage.clone()),
             )
-            .await?;
-            Ok::<_, Error>(true)
+            .await
         };
         if !existing.is_some_and(EtcdBackup::is_good) {
             // One damaged record must not hide the others.
             result = result.and(add.await);
         }
     }
-    result
+    result.map(|()| Listing::Complete)
 }

@@ -2,10 +2,11 @@
 //!
 //! - [`take`]: streams a snapshot from a host into the storage
 //! - [`retention`]: decides which backups are deleted
-//! - [`catalog`]: keeps the EtcdBackups in step with the storage
+//! - [`catalog`]: keeps the EtcdBackups in step with the storage; [`schedule`]: decides when
 
 mod catalog;
 mod retention;
+mod schedule;
 mod take;
 
 use std::time::Duration;

@@ -2,16 +2,25 @@
 
 use std::cmp::Reverse;
 
-use nico_api::EtcdBackup;
+use kube::ResourceExt;
+use nico_api::{EtcdBackup, EtcdRestore};
 
 /// The number of failed backups that stay listed.
 const FAILURES: usize = 3;
 
 /// Returns the backups to delete. The newest `keep` good ones of each trigger stay, and always at least one, so that a
-/// schedule never displaces the backup from before an upgrade, and failures never displace a good backup.
-pub(super) fn expired(backups: &[EtcdBackup], keep: i32) -> Vec<&EtcdBackup> {
+/// schedule never displaces the backup from before an upgrade, and failures never displace a good backup. So does
+/// one that a restore still needs.
+pub(super) fn expired<'a>(
+    backups: &'a [EtcdBackup],
+    keep: i32,
+    restores: &[EtcdRestore],
+) -> Vec<&'a EtcdBackup> {
+    let unfinished = restores.iter().filter(|it| !it.is_finished());
+    let needed =
+        Vec::from_iter(unfinished.filter_map(|it| Some(&it.spec.backup_ref.as_ref()?.name)));
     let mut finished = Vec::from_iter(backups.iter().filter(|it| it.is_finished()));
-    finished.sort_by_key(|it| Reverse(it.time()));
+    finished.sort_by_key(|it| Reverse((it.time(), it.name_any())));
     let kind = |it: &EtcdBackup| it.is_good().then_some(it.spec.trigger);
     let is_expired = |index: usize, backup: &EtcdBackup| {
         let newer = finished[..index]
@@ -22,7 +31,7 @@ pub(super) fn expired(backups: &[EtcdBackup], keep: i32) -> Vec<&EtcdBackup> {
         } else {
             FAILURES
         };
-        newer.count() >= limit.max(1)
+        newer.count() >= limit.max(1) && !needed.contains(&&backup.name_any())
     };
     let expired = finished
         .iter()
@@ -40,10 +49,12 @@ mod tests {
 
     use super::*;
 
-    /// A letter for each backup, oldest first: `s` scheduled, `u` before an upgrade, `f` failed, `r` running.
+    /// A letter for each backup, oldest first: `s` scheduled, `u` before an upgrade, `f` failed, `r` running,
+    /// `n` scheduled and needed by a restore.
     fn remaining(letters: &str, keep: i32) -> String {
-        let backup = |(second, letter)| {
+        let backup = |(second, letter): (i64, char)| {
             let mut backup = EtcdBackup::default();
+            backup.metadata.name = Some(letter.to_string());
             backup.spec.trigger = if letter == 'u' {
                 Trigger::Upgrade
             } else {
@@ -59,7 +70,9 @@ mod tests {
             backup
         };
         let backups = Vec::from_iter((0..).zip(letters.chars()).map(backup));
-        let expired = expired(&backups, keep);
+        let mut restore = EtcdRestore::default();
+        restore.spec.backup_ref.get_or_insert_default().name = "n".to_owned();
+        let expired = expired(&backups, keep, &[restore]);
         let letters = backups.iter().zip(letters.chars());
         letters
             .map(|(it, letter)| if expired.contains(&it) { '-' } else { letter })
@@ -73,6 +86,7 @@ mod tests {
             ("usss", 1, "u--s"),
             ("sfffff", 1, "s--fff"),
             ("ssr", 1, "-sr"),
+            ("snss", 1, "-n-s"),
             ("ss", 0, "-s"),
             ("ss", -1, "-s"),
         ] {
