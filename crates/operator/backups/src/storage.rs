@@ -87,9 +87,9 @@ impl Repository {
             .recursive(true)
             .mode(0o700)
             .create(directory);
-        created.map_err(Error::cannot(format!("create {root}")))?;
-        let store = LocalFileSystem::new_with_prefix(directory)
-            .map_err(Error::cannot(format!("open {root}")))?;
+        created.map_err(cannot(format!("create {root}")))?;
+        let store =
+            LocalFileSystem::new_with_prefix(directory).map_err(cannot(format!("open {root}")))?;
         let prefix = Path::from_iter([namespace, cluster]);
         Ok(Self {
             directory: store.path_to_filesystem(&prefix).ok(),
@@ -128,11 +128,7 @@ impl Repository {
         let root = format!("s3://{}", s3.bucket);
         let directories = s3.prefix.iter().flat_map(|it| it.split('/'));
         Ok(Self {
-            store: Arc::new(
-                builder
-                    .build()
-                    .map_err(Error::cannot(format!("open {root}")))?,
-            ),
+            store: Arc::new(builder.build().map_err(cannot(format!("open {root}")))?),
             prefix: Path::from_iter(directories.chain([namespace, cluster])),
             root,
             directory: None,
@@ -180,7 +176,7 @@ impl Repository {
             let _ = upload.abort().await;
             self.delete_partial_files();
         }
-        stored.map_err(Error::cannot(format!("write {}", self.location(name))))
+        stored.map_err(cannot(format!("write {}", self.location(name))))
     }
 
     /// Deletes the files `NAME#1` of uploads that were interrupted. The caller has the cluster's lock.
@@ -207,19 +203,19 @@ impl Repository {
             Err(object_store::Error::NotFound { .. }) => {
                 return Err(Error::Failed(format!("cannot {task}: it does not exist")));
             }
-            file => file.map_err(Error::cannot(&task))?,
+            file => file.map_err(cannot(&task))?,
         };
         let mut reader = SyncIoBridge::new(StreamReader::new(file.into_stream()));
         let consumed = spawn_blocking(move || consume(&mut reader)).await;
         consumed
             .unwrap_or_else(|panic| Err(panic.into()))
-            .map_err(Error::cannot(task))
+            .map_err(cannot(task))
     }
 
     pub(crate) async fn put_record(&self, name: &str, record: &Record) -> Result<(), Error> {
-        let text = serde_json::to_vec_pretty(record).map_err(Error::cannot("encode the record"))?;
+        let text = serde_json::to_vec_pretty(record).map_err(cannot("encode the record"))?;
         let stored = self.store.put(&self.path(name, RECORD), text.into()).await;
-        stored.map(drop).map_err(Error::cannot(format!(
+        stored.map(drop).map_err(cannot(format!(
             "write the record of {}",
             self.location(name)
         )))
@@ -229,21 +225,21 @@ impl Repository {
         let task = format!("read the record of {}", self.location(name));
         let file = match self.store.get(&self.path(name, RECORD)).await {
             Err(object_store::Error::NotFound { .. }) => return Ok(None),
-            file => file.map_err(Error::cannot(&task))?,
+            file => file.map_err(cannot(&task))?,
         };
         if file.meta.size > MAX_RECORD_BYTES {
             return Err(Error::Failed(format!(
                 "cannot {task}: it has more than {MAX_RECORD_BYTES} bytes"
             )));
         }
-        let text = file.bytes().await.map_err(Error::cannot(&task))?;
-        serde_json::from_slice(&text).map_err(Error::cannot(task))
+        let text = file.bytes().await.map_err(cannot(&task))?;
+        serde_json::from_slice(&text).map_err(cannot(task))
     }
 
     /// Returns the names of the backups that have both of their files.
     pub(crate) async fn names(&self) -> Result<Vec<String>, Error> {
         let files: Result<Vec<_>, _> = self.store.list(Some(&self.prefix)).try_collect().await;
-        let files = files.map_err(Error::cannot(format!("list {}/{}", self.root, self.prefix)))?;
+        let files = files.map_err(cannot(format!("list {}/{}", self.root, self.prefix)))?;
         let paths = Vec::from_iter(files.into_iter().map(|it| it.location));
         let names = paths
             .iter()
@@ -259,14 +255,31 @@ impl Repository {
             match self.store.delete(&self.path(name, suffix)).await {
                 Ok(()) | Err(object_store::Error::NotFound { .. }) => {}
                 Err(error) => {
-                    return Err(Error::cannot(format!("delete {}", self.location(name)))(
-                        error,
-                    ));
+                    return Err(cannot(format!("delete {}", self.location(name)))(error));
                 }
             }
         }
         Ok(())
     }
+}
+
+/// Like [`Error::cannot`], with only the innermost cause. The others repeat the URL and count the retries.
+fn cannot<E: std::error::Error + 'static>(task: impl Into<String>) -> impl FnOnce(E) -> Error {
+    move |error| {
+        let causes =
+            std::iter::successors(Some(&error as &dyn std::error::Error), |it| it.source());
+        let cause = causes.last().map(ToString::to_string).unwrap_or_default();
+        Error::Failed(format!("cannot {}: {}", task.into(), without_xml(&cause)))
+    }
+}
+
+/// Replaces the XML document in a server's refusal with its message.
+fn without_xml(cause: &str) -> String {
+    let parts = cause.split_once('<').and_then(|(status, document)| {
+        let (message, _) = document.split_once("<Message>")?.1.split_once('<')?;
+        Some([status, message.trim_end_matches('.')].concat())
+    });
+    parts.unwrap_or_else(|| cause.to_owned())
 }
 
 #[cfg(test)]

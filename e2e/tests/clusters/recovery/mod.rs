@@ -4,6 +4,7 @@ mod cluster;
 mod steps;
 
 use anyhow::Result;
+use nico_e2e::skipped_without;
 use nico_sandbox::distribution::Distribution::{self, K0s, K3s, Rke2};
 
 use cluster::{Cluster, Kind};
@@ -54,6 +55,19 @@ async fn k3s_is_backed_up_before_an_upgrade_and_in_flat_memory() -> Result<()> {
     Cluster::run(Kind::SingleK3s, &[], async |cluster| {
         steps::back_up_before_an_upgrade(cluster).await?;
         steps::back_up_two_gigabytes(cluster).await
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn k3s_is_restored_from_s3_and_after_a_reboot() -> Result<()> {
+    if skipped_without(&[("weed", "seaweedfs")]) {
+        return Ok(());
+    }
+    Cluster::run(Kind::SingleK3s, &[], async |cluster| {
+        steps::restore_after_a_reboot(cluster).await?;
+        steps::restore_from_s3(cluster).await
     })
     .await
 }

@@ -9,14 +9,19 @@ use kube::{Api, ResourceExt};
 use nico_api::etcd_backup::Trigger;
 use nico_api::kubernetes_cluster::conditions::READY;
 use nico_api::{EtcdBackup, condition};
+use nico_e2e::eventually;
 use nico_sandbox::distribution::{Distribution, set_version};
 use nico_sandbox::kubeadm::WORKLOAD;
+use nico_sandbox::state;
+use serde_json::json;
+use tokio::process::{Child, Command};
 use tokio::task::block_in_place;
 
 use super::cluster::Cluster;
 use crate::bring_up::BY_HAND;
 
 const RESTORE: [&str; 4] = ["etcd", "restore", "home", "--yes"];
+const SEAWEEDFS: &str = include_str!("../../../../crates/operator/backups/tests/seaweedfs.sh");
 
 async fn good_backups(cluster: &Cluster<'_>) -> Result<Vec<EtcdBackup>> {
     let api: Api<EtcdBackup> = Api::default_namespaced(cluster.lab.client.clone());
@@ -28,13 +33,9 @@ async fn good_backups(cluster: &Cluster<'_>) -> Result<Vec<EtcdBackup>> {
 
 /// Writes the ConfigMap `NAME`, takes a backup, and writes `NAME-later`. Returns the backup's file.
 async fn back_up(cluster: &Cluster<'_>, name: &str) -> Result<String> {
-    // The name of a backup has whole seconds.
     cluster
         .wait_for("the first backup", async |it| {
-            it.last_backup
-                .clone()
-                .filter(|it| it.time.0.as_second() < jiff::Timestamp::now().as_second())
-                .context("none")
+            it.last_backup.clone().context("none")
         })
         .await?;
     cluster.write(cluster.control_plane[0], name).await?;
@@ -127,6 +128,97 @@ pub async fn restore_onto_empty_hosts(cluster: &mut Cluster<'_>) -> Result<()> {
     cluster
         .expect("on-empty-hosts", "on-empty-hosts-later")
         .await
+}
+
+/// The host's system has an init that cannot switch to the cluster's.
+pub async fn restore_after_a_reboot(cluster: &mut Cluster<'_>) -> Result<()> {
+    back_up(cluster, "rebooted").await?;
+    block_in_place(|| anyhow::Ok(cluster.host("cp-01")?.replace_disk()?))?;
+    block_in_place(|| anyhow::Ok(cluster.host("cp-01")?.power_on()?))?;
+    cluster.on("cp-01", &BY_HAND.replace("systemd 2", "systemd 1"))?;
+    let restored = cluster.nico(&RESTORE);
+    let advice = "run `nico machines reboot cp-01`";
+    cluster
+        .wait_for("the advice", async |status| {
+            let waits_for = status.restore.clone().and_then(|it| it.waits_for);
+            ensure!(
+                waits_for.iter().any(|it| it.ends_with(advice)),
+                "{waits_for:?}"
+            );
+            Ok(())
+        })
+        .await?;
+    let rebooted = cluster.nico(&["machines", "reboot", "cp-01", "--yes"]);
+    // A sandbox host that reboots stays off until the test powers it on.
+    let host = cluster.host("cp-01")?;
+    eventually("the host goes down", async || {
+        Ok((!host.is_on()).then_some(()))
+    })
+    .await?;
+    block_in_place(|| host.power_on())?;
+    rebooted.await?;
+    restored.await?;
+    cluster.settle("restored after a reboot").await?;
+    cluster.expect("rebooted", "rebooted-later").await
+}
+
+/// The EtcdBackups are lost too, so that the restore relies on the bucket alone.
+pub async fn restore_from_s3(cluster: &mut Cluster<'_>) -> Result<()> {
+    let secret = |key: &str| {
+        let data = json!({"AWS_ACCESS_KEY_ID": "nico", "AWS_SECRET_ACCESS_KEY": key});
+        json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s3"}, "stringData": data}).to_string()
+    };
+    cluster.lab.apply(&secret("mistyped")).await?;
+    let s3 = json!({"endpoint": "http://127.0.0.1:8333", "bucket": "backups", "credentialsRef": {"name": "s3"}});
+    let patch = format!("--patch={}", json!({"spec": {"backup": {"s3": s3}}}));
+    cluster
+        .lab
+        .kubectl(&["patch", "kubernetescluster/home", "--type=merge", &patch])
+        .await?;
+    let backup = ["etcd", "backup", "home"];
+    is_refused(cluster, &backup, ".tar.age: Connection refused").await?;
+    let _server = start_seaweedfs(cluster)?;
+    eventually("the server refuses the key", async || {
+        is_refused(cluster, &backup, "403 Forbidden")
+            .await
+            .map(Some)
+    })
+    .await?;
+
+    cluster.lab.apply(&secret("right")).await?;
+    let location = back_up(cluster, "in-s3").await?;
+    let name = location
+        .strip_prefix("s3://backups/default/home/")
+        .and_then(|it| it.strip_suffix(".tar.age"));
+    let name = name.with_context(|| location.clone())?;
+    cluster
+        .lab
+        .kubectl(&["delete", "etcdbackups", "--all"])
+        .await?;
+    eventually("the backup is listed again", async || {
+        Ok(good_backups(cluster)
+            .await?
+            .into_iter()
+            .find(|it| it.name_any() == name))
+    })
+    .await?;
+    cluster
+        .nico(&["etcd", "restore", "home", name, "--yes"])
+        .await?;
+    cluster.settle("restored from S3").await?;
+    cluster.expect("in-s3", "in-s3-later").await
+}
+
+/// Starts SeaweedFS in the operator's network namespace, where its ports are free.
+fn start_seaweedfs(cluster: &Cluster<'_>) -> Result<Child> {
+    let network = state::namespace(cluster.lab.stack.sandbox().id(), None);
+    Ok(Command::new("ip")
+        .args([
+            "netns", "exec", &network, "unshare", "--mount", "sh", "-c", SEAWEEDFS,
+        ])
+        .arg(cluster.lab.kubectl.directory())
+        .kill_on_drop(true)
+        .spawn()?)
 }
 
 /// The operator is killed while the first node gets its data.

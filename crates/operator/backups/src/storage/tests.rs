@@ -1,6 +1,6 @@
 //! Tests on a file system that fills up, and against SeaweedFS. Each runs in namespaces of its own.
 
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command};
 
 use nico_api::references::LocalReference;
 
@@ -127,29 +127,14 @@ fn bucket(key: &str) -> Repository {
 
 /// Starts SeaweedFS, and waits until it stores a file.
 async fn start_server(directory: &std::path::Path) -> Child {
-    let identity = r#"{"name": "nico", "credentials": [{"accessKey": "nico", "secretKey": "right"}], "actions": ["Admin"]}"#;
-    fs::write(
-        directory.join("s3.json"),
-        format!(r#"{{"identities": [{identity}]}}"#),
-    )
-    .unwrap();
-    let mut server = Command::new("weed");
-    server.args([
-        "server",
-        "-dir=.",
-        "-ip=127.0.0.1",
-        "-s3",
-        "-s3.config=s3.json",
-    ]);
-    server.args([
-        "-master.volumeSizeLimitMB=256",
-        "-volume.max=32",
-        "-master.telemetry=false",
-        "-master.peers=none",
-    ]);
-    let server = server
-        .current_dir(directory)
-        .stderr(Stdio::null())
+    let server = Command::new("unshare")
+        .args([
+            "--mount",
+            "sh",
+            "-c",
+            include_str!("../../tests/seaweedfs.sh"),
+        ])
+        .arg(directory)
         .spawn()
         .unwrap();
     let deadline = tokio::time::Instant::now() + Duration::from_mins(2);
@@ -181,7 +166,9 @@ async fn an_s3_server_that_fails_in_mid_upload_loses_nothing() {
         .unwrap_err()
         .to_string();
     assert!(
-        refused.contains("403") && !refused.contains("wrong"),
+        refused.contains("403 Forbidden: The request signature")
+            && !refused.contains("wrong")
+            && !refused.contains('<'),
         "{refused}"
     );
 
