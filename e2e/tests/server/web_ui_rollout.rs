@@ -43,6 +43,14 @@ async fn the_web_ui_follows_a_first_run_a_rollout_a_failure_and_a_rollback() -> 
         .holds("document.querySelectorAll('td.done').length === 6")
         .await?;
     browser.photograph("rolled-out")?;
+    browser.click("a[href$='/backups']").await?;
+    browser.shows("Schedule").await?;
+    browser.click("[value=backup]").await?;
+    browser
+        .holds("/Succeeded\\s+Manual/.test(document.body.innerText)")
+        .await?;
+    browser.photograph("backups")?;
+    browser.open(CLUSTER)?;
 
     let good = shell(&laptop, "git -C clusters rev-parse --short=7 HEAD")?;
     push(

@@ -39,10 +39,10 @@ impl Cluster<'_> {
 
     fn backup_advice(&self) -> Markup {
         html! {
-            p.meta {
+            p.meta { span {
                 @if self.object.spec.backup.is_none() { "For scheduled backups, add " code { "backup: {}" } " to the cluster's spec. " }
                 "A backup has no volumes. To restore the last one, run " code { "nico etcd restore " (Text(&self.report.name)) } "."
-            }
+            } }
         }
     }
 }
