@@ -13,6 +13,9 @@ use crate::cluster::{self, kubectl, run_on};
 
 const NODES: [&str; 5] = ["cp-01", "cp-02", "cp-03", "w-01", "w-02"];
 
+/// Most bad commits take this long to fail. It also has to cover an activation on two busy cores.
+const NODE_READY_TIMEOUT: &str = "70s";
+
 /// A commit that inserts text into a file of the flake.
 struct Commit {
     message: &'static str,
@@ -264,13 +267,13 @@ fn summary([api, service]: &[Count; 2]) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes about twenty minutes; run it with ./scripts/test --long"]
+#[ignore = "takes about thirty minutes; run it with ./scripts/test --long"]
 async fn every_bad_commit_stops_at_the_first_node_that_it_breaks() -> Result<()> {
     let Some(mut lab) = start().await? else {
         return Ok(());
     };
     lab.run(async |lab| {
-        let api = form(lab, "45s").await?;
+        let api = form(lab, NODE_READY_TIMEOUT).await?;
         let good = systems(lab)?;
         let mut problems = vec![];
         for (commit, cause) in BAD {
@@ -310,7 +313,7 @@ async fn a_bad_commit_is_caught_after_a_refused_eviction_and_a_restart() -> Resu
         return Ok(());
     };
     lab.run(async |lab| {
-        form(lab, "45s").await?;
+        form(lab, NODE_READY_TIMEOUT).await?;
         let good = systems(lab)?;
         std::fs::write(lab.kubectl.directory().join("queue.yaml"), REFUSING)?;
         kubectl(lab, &["apply", "-f", "queue.yaml"]).await?;
@@ -403,7 +406,7 @@ async fn stops(lab: &Lab, commit: &str, good: &[String], cause: &str) -> Result<
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes about fifteen minutes; run it with ./scripts/test --long"]
+#[ignore = "takes about twenty minutes; run it with ./scripts/test --long"]
 async fn good_commits_reach_every_node_without_a_failed_request() -> Result<()> {
     let Some(mut lab) = start().await? else {
         return Ok(());
