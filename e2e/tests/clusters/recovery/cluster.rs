@@ -20,6 +20,8 @@ use tokio::task::block_in_place;
 
 use crate::least_privilege::{NAMESPACE, RBAC, operator_kubeconfig};
 
+pub const RESTORE: [&str; 4] = ["etcd", "restore", "home", "--yes"];
+
 const TIMEOUT: Duration = Duration::from_secs(480);
 
 const ENVIRONMENT: &[(&str, &str)] = &[
@@ -195,6 +197,13 @@ impl Cluster<'_> {
             ensure!(output.status.success(), "nico {line}: {text}");
             Ok(text)
         }
+    }
+
+    pub async fn is_refused(&self, arguments: &[&str], expected: &str) -> Result<()> {
+        let error = self.nico(arguments).await.err();
+        let error = error.context("the command has succeeded")?;
+        ensure!(error.to_string().contains(expected), "{error}");
+        Ok(())
     }
 
     /// Asks the API server on a host, with the old kubeconfig.

@@ -1,5 +1,6 @@
 //! Backups, restores and the recovery from a lost quorum, on real kubeadm and on the simulated distributions.
 
+mod backups;
 mod cluster;
 mod steps;
 
@@ -40,7 +41,7 @@ async fn kubeadm_is_restored_after_its_deletion() -> Result<()> {
 #[ignore = "run it with ./scripts/test --long"]
 async fn k3s_survives_each_loss() -> Result<()> {
     Cluster::run(Kind::Simulated(K3s), &["w-01"], async |cluster| {
-        steps::refuse_bad_backups(cluster).await?;
+        backups::refuse_bad_backups(cluster).await?;
         steps::recover(cluster).await?;
         steps::undo_a_failed_restore(cluster).await?;
         steps::restore_onto_new_machines(cluster).await?;
@@ -53,8 +54,8 @@ async fn k3s_survives_each_loss() -> Result<()> {
 #[ignore = "run it with ./scripts/test --long"]
 async fn k3s_is_backed_up_before_an_upgrade_and_in_flat_memory() -> Result<()> {
     Cluster::run(Kind::SingleK3s, &[], async |cluster| {
-        steps::back_up_before_an_upgrade(cluster).await?;
-        steps::back_up_two_gigabytes(cluster).await
+        backups::back_up_before_an_upgrade(cluster).await?;
+        backups::back_up_two_gigabytes(cluster).await
     })
     .await
 }
@@ -67,7 +68,7 @@ async fn k3s_is_restored_from_s3_and_after_a_reboot() -> Result<()> {
     }
     Cluster::run(Kind::SingleK3s, &[], async |cluster| {
         steps::restore_after_a_reboot(cluster).await?;
-        steps::restore_from_s3(cluster).await
+        backups::restore_from_s3(cluster).await
     })
     .await
 }
