@@ -9,8 +9,8 @@ use nico_api::{EtcdBackup, EtcdRestore};
 const FAILURES: usize = 3;
 
 /// Returns the backups to delete. The newest `keep` good ones of each trigger stay, and always at least one, so that a
-/// schedule never displaces the backup from before an upgrade, and failures never displace a good backup. So does
-/// one that a restore still needs.
+/// schedule never displaces the backup from before an upgrade, and failures never displace a good backup. A backup
+/// that a restore still needs stays too.
 pub(super) fn expired<'a>(
     backups: &'a [EtcdBackup],
     keep: i32,
