@@ -29,6 +29,14 @@ pub enum Workload {
 }
 
 impl Workload {
+    /// The current state of the cluster, if it is reachable.
+    pub(crate) fn view(&self) -> Option<&View> {
+        match self {
+            Self::Reachable(view) => Some(view),
+            Self::NotQueried | Self::Unreachable { .. } => None,
+        }
+    }
+
     /// The reason why the state of the workload cluster is unknown or may be stale. `None` if the
     /// state is reliable, and also while there is no kubeconfig.
     pub fn uncertainty(&self, now: Timestamp) -> Option<String> {

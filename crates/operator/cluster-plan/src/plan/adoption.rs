@@ -259,7 +259,7 @@ pub(super) fn releases(inventory: &Inventory<'_>, selection: &Selection) -> Vec<
     let observed = inventory.observed;
     let mut actions = vec![];
     for leaving in leaving(inventory, selection) {
-        let machine = leaving.machine.machine;
+        let machine = leaving.machine;
         let view = inventory.get(&machine);
         if let (Workload::Reachable(_), Some(node)) = (&observed.workload, view.node)
             && let Some(drain) = &node.drain

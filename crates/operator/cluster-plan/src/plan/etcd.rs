@@ -112,6 +112,11 @@ impl Peer {
         self.machine.as_ref() == Some(machine)
     }
 
+    /// Whether the member counts toward the quorum now.
+    pub(super) fn votes(&self) -> bool {
+        self.is_up && !self.is_learner
+    }
+
     /// A sentence about a member that is unhealthy or does not vote; `None` for a healthy voter.
     pub fn describe_problem(&self) -> Option<String> {
         let learner = self.is_learner.then_some("does not vote yet");

@@ -6,14 +6,25 @@ use crate::role::Role;
 
 use super::inventory::Inventory;
 use super::readiness::MachineState;
-use super::rollout::Leaving;
 use super::selection::Selection;
 
 use super::{deletion, readiness};
 
+/// The reason why a machine that still has a configuration leaves its cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Departure {
+    /// The cluster has a claim on the Machine, but no longer selects it.
+    Deselected,
+    /// This Machine alone was deleted, so it leaves without a replacement.
+    Forced,
+    /// The Machine was recreated without its claim, or several were deleted. That is more likely an accident, and
+    /// draining them would leave their Pods nowhere to run.
+    Unclaimed,
+}
+
 /// The machines that have a configuration but are no longer part of the cluster. A machine that the
 /// spec names but that does not exist counts as missing, not as leaving.
-pub(super) fn leaving(inventory: &Inventory<'_>, selection: &Selection) -> Vec<Leaving> {
+pub(super) fn leaving(inventory: &Inventory<'_>, selection: &Selection) -> Vec<MachineState> {
     let observed = inventory.observed;
     let planes = [&selection.control_plane, &selection.workers];
     let unclaimed = inventory
@@ -36,15 +47,15 @@ pub(super) fn leaving(inventory: &Inventory<'_>, selection: &Selection) -> Vec<L
             let is_member = planes.iter().any(|plane| plane.members.contains(&machine));
             let is_deselected = planes.iter().any(|plane| plane.leaving.contains(&machine));
             let is_named = named.iter().any(|name| name == machine.as_str());
-            (!is_member && (is_deselected || !is_named)).then(|| Leaving {
-                is_forced: inventory.get(&machine).machine.is_none() && unclaimed == 1,
-                is_claimed: is_deselected,
-                machine: readiness::machine_state(
-                    inventory,
-                    &machine,
-                    deletion::role_of(configuration),
-                    None,
-                ),
+            let departure = match (is_deselected, inventory.get(&machine).machine, unclaimed) {
+                (true, ..) => Departure::Deselected,
+                (false, None, 1) => Departure::Forced,
+                (false, ..) => Departure::Unclaimed,
+            };
+            let role = deletion::role_of(configuration);
+            (!is_member && (is_deselected || !is_named)).then(|| MachineState {
+                departure: Some(departure),
+                ..readiness::machine_state(inventory, &machine, role, None)
             })
         })
         .collect()

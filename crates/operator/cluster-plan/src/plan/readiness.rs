@@ -21,6 +21,7 @@ use super::facts::{Facts, Truth};
 use super::host::Host;
 use super::inventory::Inventory;
 use super::join::JoinState;
+use super::leaving::Departure;
 use super::node_state::node_state;
 use super::progress::state_of;
 use super::version::Version;
@@ -41,6 +42,8 @@ pub struct MachineState {
     pub role: Role,
     /// The conclusions from the observations of the machine.
     pub(crate) facts: Facts,
+    /// The reason why the machine is leaving the cluster, if it is.
+    pub(crate) departure: Option<Departure>,
     /// The state of the machine's NixosConfiguration.
     pub configuration: ConfigurationState,
     /// Whether the configuration specifies the desired revision. Also true while the desired
@@ -275,6 +278,16 @@ impl MachineState {
         matches!(&self.configuration, ConfigurationState::Behind(it) if it.error == ApplyError::None)
     }
 
+    /// Whether the first configuration is being staged or activated, so far without an error.
+    pub(super) fn is_starting(&self) -> bool {
+        matches!(&self.configuration, ConfigurationState::New(it) if it.error == ApplyError::None)
+    }
+
+    /// Whether the configuration is being removed from the host.
+    pub(super) fn is_being_removed(&self) -> bool {
+        self.configuration == ConfigurationState::Removing
+    }
+
     /// Whether the activation of the current spec has failed.
     pub(super) fn has_failed(&self) -> bool {
         !self.is_on_hold && self.progress().is_some_and(|it| it.error.is_failure())
@@ -331,6 +344,7 @@ pub fn machine_state(
     };
     let mut state = MachineState {
         facts: Facts::default(),
+        departure: None,
         permit_expires: existing.and_then(permit_expiry),
         join: JoinState::of(inventory, machine, &node),
         disk: disk::of(inventory, machine, desired, &node),

@@ -56,7 +56,7 @@ use super::readiness::MachineState;
 
 pub use blocker::{Blocked, Blocker};
 pub use disruption::Permit;
-pub use input::{Leaving, RolloutInput};
+pub use input::RolloutInput;
 pub use order::Order;
 pub use stage::Stage;
 pub use state::State;
@@ -159,9 +159,15 @@ struct Planner<'a> {
 
 impl Planner<'_> {
     fn push(&mut self, machine: &MachineState, step: Move) {
-        if let Move::Activate(..) | Move::RollBack(_, Some(_)) | Move::Renew(_) = step {
-            let own = self.cluster.nodes.iter_mut().filter(|it| it.is(machine));
-            own.for_each(|it| it.is_activating = true);
+        // Later checks of this plan count the activation.
+        if let Move::Activate(..) | Move::RollBack(_, Some(_)) | Move::Renew(_) = step
+            && let Some(node) = self.cluster.nodes.iter_mut().find(|it| it.is(machine))
+        {
+            node.is_activating = true;
+            if node.stage == Stage::Draining {
+                let since = self.cluster.input.now;
+                node.stage = Stage::Changing { since };
+            }
         }
         self.moves.push((machine.machine.clone(), step));
     }

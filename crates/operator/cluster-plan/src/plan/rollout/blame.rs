@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use nico_api::kubernetes_cluster::{Change, FailurePolicy};
 
-use crate::observed::{StartingPod, Workload};
+use crate::observed::StartingPod;
 use crate::plan::annotations::Failure;
 use crate::plan::baseline::is_exempt;
 use crate::plan::health_check::has_elapsed;
@@ -33,7 +33,7 @@ fn is_watched(node: &RolloutNode<'_>) -> bool {
 
 /// The moved Pods that have not started on a node that this rollout has updated.
 fn starting<'a>(cluster: &ClusterState<'a>) -> Vec<(&'a MachineState, &'a StartingPod)> {
-    let Workload::Reachable(view) = cluster.input.workload else {
+    let Some(view) = cluster.input.workload.view() else {
         return vec![];
     };
     let watched = cluster.that(|it| is_watched(it) && it.machine.is_settled());

@@ -9,7 +9,7 @@ use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState};
 use crate::role::Role;
 
 use super::blocker::{Blocker, after};
-use super::input::{Leaving, RolloutInput};
+use super::input::RolloutInput;
 use super::join_rules;
 use super::stage::{self, Stage};
 
@@ -32,14 +32,6 @@ impl RolloutNode<'_> {
     /// Whether this is another node with the role of `machine`.
     pub(super) fn is_beside(&self, machine: &MachineState) -> bool {
         self.machine.role == machine.role && !self.is(machine)
-    }
-
-    /// Blocks while a disruption is in progress on the node.
-    pub(super) fn busy(&self) -> Option<Blocker> {
-        match self.active? {
-            Change::Remove => Some(Blocker::MemberRemovalFirst),
-            change => after(change, [self.machine]),
-        }
     }
 
     /// Whether the node is being drained for its update, and still runs its previous revision.
@@ -77,7 +69,8 @@ impl RolloutNode<'_> {
             | Stage::Changing { .. }
             | Stage::Verified
             | Stage::Current
-            | Stage::Failed { .. } => false,
+            | Stage::Failed
+            | Stage::Recovered => false,
         }
     }
 
@@ -142,14 +135,6 @@ impl<'a> ClusterState<'a> {
         }
     }
 
-    /// Records the activation that follows a drain, so that later checks of the same plan count it.
-    pub(super) fn activate(&mut self, machine: &MachineState) {
-        let since = self.input.now;
-        for node in self.nodes.iter_mut().filter(|node| node.is(machine)) {
-            node.stage = Stage::Changing { since };
-        }
-    }
-
     /// The machines that stay and meet a condition.
     pub(super) fn that(&self, holds: impl Fn(&RolloutNode<'a>) -> bool) -> Vec<&'a MachineState> {
         let nodes = self.nodes.iter().filter(|it| holds(it));
@@ -161,13 +146,13 @@ impl<'a> ClusterState<'a> {
         self.nodes.iter().filter(move |it| it.machine.role == role)
     }
 
-    /// The control plane nodes that stay, except `machine`.
-    pub(super) fn other_control_planes(
-        &self,
-        machine: &MachineState,
-    ) -> impl Iterator<Item = &RolloutNode<'a>> {
-        self.of_role(Role::ControlPlane)
-            .filter(|it| !it.is(machine))
+    /// Blocks while a disruption is in progress on a node that meets a condition.
+    pub(super) fn busy(&self, holds: impl Fn(&RolloutNode<'a>) -> bool) -> Option<Blocker> {
+        let mut nodes = self.nodes.iter().filter(|it| holds(it));
+        nodes.find_map(|node| match node.active? {
+            Change::Remove => Some(Blocker::MemberRemovalFirst),
+            change => after(change, [node.machine]),
+        })
     }
 
     /// The node of a machine that stays.
@@ -198,39 +183,34 @@ impl<'a> ClusterState<'a> {
         change == Change::Reboot || join_rules::version_skew(self).is_none()
     }
 
-    /// Whether the machine's etcd member is being removed.
-    pub(super) fn is_leaving_etcd(&self, leaving: &Leaving) -> bool {
-        self.input
-            .peer_of(&leaving.machine)
-            .is_some_and(|peer| leaving.is_being_removed() || self.input.removal_of(peer).is_some())
+    /// Whether the etcd member of a leaving machine is being removed.
+    pub(super) fn is_leaving_etcd(&self, leaving: &MachineState) -> bool {
+        let peer = self.input.peer_of(leaving);
+        peer.is_some_and(|peer| leaving.is_being_removed() || self.input.removal_of(peer).is_some())
     }
 
     /// Whether the removal of `leaving` is in progress, and so blocks `waiter`. A drain alone does not block a
     /// machine that is down, whose repair the removal may be waiting for. Nor does it block another drained
     /// machine, or both would wait forever.
-    pub(super) fn is_departing(&self, leaving: &Leaving, waiter: &MachineState) -> bool {
-        let is_drained = leaving.machine.drain().is_some()
-            && !waiter.facts.is_down()
-            && waiter.drain().is_none();
-        (leaving.is_being_removed() || is_drained) && !leaving.machine.facts.is_down()
+    pub(super) fn is_departing(&self, leaving: &MachineState, waiter: &MachineState) -> bool {
+        let is_drained =
+            leaving.drain().is_some() && !waiter.facts.is_down() && waiter.drain().is_none();
+        (leaving.is_being_removed() || is_drained) && !leaving.facts.is_down()
             || self.is_leaving_etcd(leaving)
-            || self.removals.contains(&leaving.machine.machine)
+            || self.removals.contains(&leaving.machine)
     }
 
     /// Blocks while a machine other than `machine` is departing.
     pub(super) fn other_departures(&self, machine: &MachineState) -> Option<Blocker> {
-        let leaving = self.input.leaving.iter();
-        let others = leaving.filter(|it| it.machine.machine != machine.machine);
+        let others = (self.input.leaving.iter()).filter(|it| it.machine != machine.machine);
         let departing = others.filter(|it| self.is_departing(it, machine));
-        after(Change::Remove, departing.map(|it| &it.machine))
+        after(Change::Remove, departing)
     }
 
     /// The other leaving control plane nodes that are down and still have a Node.
     pub(super) fn lost_control_planes(&self, machine: &MachineState) -> Vec<&'a MachineState> {
-        let leaving = self.input.leaving.iter();
-        leaving
-            .filter(|it| !(it.machine.host.is_nodeless && it.is_being_removed()))
-            .map(|it| &it.machine)
+        (self.input.leaving.iter())
+            .filter(|it| !(it.host.is_nodeless && it.is_being_removed()))
             .filter(|it| it.is_control_plane() && it.is_registered())
             .filter(|it| it.facts.is_down() && it.machine != machine.machine)
             .collect()

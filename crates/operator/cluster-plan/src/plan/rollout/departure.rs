@@ -13,6 +13,7 @@ use nico_distribution::Distribution;
 
 use crate::action::NodeRemoval;
 use crate::plan::facts::Truth::No;
+use crate::plan::leaving::Departure;
 use crate::plan::readiness::MachineState;
 
 use super::blocker::Blocker;
@@ -23,11 +24,10 @@ use super::{Move, Planner, drain, membership};
 /// Advances the removal of every leaving machine, and releases those that have nothing left in the cluster.
 pub(super) fn plan(planner: &mut Planner<'_>) {
     let input = planner.cluster.input;
-    for leaving in input.leaving {
-        let machine = &leaving.machine;
-        let loses_node =
-            has_node(input, machine) && (machine.is_control_plane() || !leaving.is_claimed);
-        if leaving.is_being_removed() {
+    for machine in input.leaving {
+        let is_claimed = machine.departure == Some(Departure::Deselected);
+        let loses_node = has_node(input, machine) && (machine.is_control_plane() || !is_claimed);
+        if machine.is_being_removed() {
             // If a control plane node restarts before the removal stops it, it registers its Node again.
             if loses_node {
                 forget_node(planner, machine, NodeRemoval::Leaving);
@@ -35,7 +35,7 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
             let step = Blocker::Activating("its configuration is being removed".to_owned());
             planner.block(machine, Change::Remove, [step]);
         } else if let Some(permit) =
-            planner.permit(machine, Change::Remove, Disruption::Remove(leaving))
+            planner.permit(machine, Change::Remove, Disruption::Remove(machine))
         {
             planner.cluster.start(machine, Change::Remove);
             if drain(planner, machine) && leave_etcd(planner, machine, permit) {
@@ -62,19 +62,11 @@ fn drain(planner: &mut Planner<'_>, machine: &MachineState) -> bool {
     if machine.facts.is_down() || !input.strategy.drain.enabled || !input.is_reachable() {
         return true;
     }
-    if machine.drain().is_none() {
-        let Some(begin) = drain::begin(input, machine, Change::Remove) else {
-            return true;
-        };
-        planner.push(machine, Move::Act(begin));
-        return false;
+    if machine.drain().is_some() {
+        return drain::advance(planner, machine, Change::Remove);
     }
-    match drain::remaining(input, machine) {
-        Some(pods) if pods.is_empty() => return true,
-        Some(pods) => drain::evict(planner, machine, Change::Remove, pods),
-        None => planner.block(machine, Change::Remove, [Blocker::Draining(None)]),
-    }
-    false
+    let begin = drain::begin(input, machine, Change::Remove);
+    begin.map(|step| planner.push(machine, step)).is_none()
 }
 
 /// Advances the removal of the machine's etcd member. Returns true if there is no member to wait for.

@@ -13,7 +13,7 @@ use crate::plan::readiness::MachineState;
 
 use super::blocker::{Blocker, after, names};
 use super::cluster::{ClusterState, RolloutNode};
-use super::input::{Leaving, RolloutInput};
+use super::input::RolloutInput;
 use super::{blame, join_rules, outage, removal_rules, restart_rules};
 
 /// Proof that a disruption has passed the check. It expires, because the cluster's health may change.
@@ -57,7 +57,7 @@ pub(super) enum Disruption<'a> {
     /// The machine runs a user's MachineOperation.
     Operation(&'a MachineState, &'a Operation),
     /// The machine leaves the cluster, with its Node and its etcd member.
-    Remove(&'a Leaving),
+    Remove(&'a MachineState),
     /// A Node that was left behind is deleted.
     DeleteNode(&'a MachineState),
     /// An etcd member that was left behind is removed.
@@ -71,10 +71,8 @@ pub(super) fn check(
 ) -> Result<Permit, Vec<Blocker>> {
     let input = cluster.input;
     let restart = |machine, change| restart_rules::blockers(cluster, machine, change);
-    let operation_on = |machine| {
-        let own = cluster.node(machine);
-        own.filter(|it| it.active != Some(Change::Update))?.busy()
-    };
+    let operation_on =
+        |machine| cluster.busy(|it| it.is(machine) && it.active != Some(Change::Update));
     let mut blockers = vec![];
     match disruption {
         Disruption::Join(machine) => {
@@ -98,17 +96,10 @@ pub(super) fn check(
             blockers.extend(restart(machine, Change::Update));
             // The backup comes last, so that it is recent. A repair does not wait for it.
             let is_upgrade = machine.version_change().is_some_and(|(from, to)| to > from);
-            if blockers.is_empty()
-                && is_upgrade
-                && machine.is_control_plane()
-                && machine.facts.is_serving()
-            {
-                blockers.extend(
-                    input
-                        .awaited_backup
-                        .map(|it| Blocker::BackupFirst(it.to_owned())),
-                );
-            }
+            let needs_backup =
+                is_upgrade && machine.is_control_plane() && machine.facts.is_serving();
+            let backup = (input.awaited_backup).filter(|_| needs_backup && blockers.is_empty());
+            blockers.extend(backup.map(|it| Blocker::BackupFirst(it.to_owned())));
         }
         Disruption::Resume(machine) => {
             let mut unchanged = machine.clone();
@@ -123,13 +114,9 @@ pub(super) fn check(
         Disruption::RollBack(machine) => {
             blockers.extend(restart_rules::quorum_at_risk(cluster, machine));
         }
-        Disruption::Operation(
-            _,
-            Operation {
-                etcd_member: Some(id),
-                ..
-            },
-        ) => blockers.extend(removal_rules::requested(cluster, *id)),
+        Disruption::Operation(_, operation) if let Some(id) = operation.etcd_member => {
+            blockers.extend(removal_rules::requested(cluster, id));
+        }
         Disruption::Operation(machine, operation) => {
             let updating = cluster.that(|it| it.is(machine) && it.stage.is_in_progress());
             // A departure that waits for missing machines may never end.
@@ -141,7 +128,7 @@ pub(super) fn check(
             blockers.extend(operation_on(machine).filter(|_| !operation.is_approved));
             blockers.extend(restart(machine, Change::Reboot));
         }
-        Disruption::Remove(leaving) => blockers.extend(removal_rules::machine(cluster, leaving)),
+        Disruption::Remove(machine) => blockers.extend(removal_rules::machine(cluster, machine)),
         Disruption::DeleteNode(machine) => blockers.extend(removal_rules::node(cluster, machine)),
         Disruption::RemoveMember(peer) => blockers.extend(removal_rules::member(cluster, peer)),
     }

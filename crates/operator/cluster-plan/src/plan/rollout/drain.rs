@@ -4,7 +4,7 @@ use nico_api::kubernetes_cluster::Change;
 use nico_drain::{Policy, Remaining};
 
 use crate::action::Action;
-use crate::observed::{Node, Workload};
+use crate::observed::Node;
 use crate::plan::readiness::MachineState;
 use crate::role::Role;
 
@@ -12,7 +12,7 @@ use super::blocker::Blocker;
 use super::input::RolloutInput;
 use super::{Move, Planner};
 
-/// The action that starts the drain of a machine; `None` if it needs none.
+/// The step that starts the drain of a machine; `None` if it needs none.
 ///
 /// A Node that is down is not drained, because no kubelet would stop its Pods. A Node is not drained
 /// either if the update leaves its running system unchanged. A control plane node is drained only if
@@ -21,10 +21,8 @@ pub(super) fn begin(
     input: &RolloutInput<'_>,
     machine: &MachineState,
     change: Change,
-) -> Option<Action> {
-    let Workload::Reachable(view) = input.workload else {
-        return None;
-    };
+) -> Option<Move> {
+    let view = input.workload.view()?;
     let node = machine.observed_node.as_ref();
     let node = node.filter(|_| !machine.host.is_nodeless)?;
     // Pods on a tainted control plane node tolerate the taint, so another such node can take them.
@@ -38,19 +36,20 @@ pub(super) fn begin(
     let is_disturbed = !machine.facts.is_down() && !is_spared;
     // If NICO cordoned the Node in an earlier rollout, NICO must still uncordon it afterwards.
     let is_ours = node.drain.as_ref().is_some_and(|drain| drain.cordoned);
-    (input.strategy.drain.enabled && is_disturbed && has_destination).then(|| Action::DrainNode {
+    let drain = Action::DrainNode {
         machine: machine.machine.clone(),
         node: node.name.clone(),
         since: input.now,
         attempt: input.attempt.to_owned(),
         cordon: !node.unschedulable || is_ours,
-    })
+    };
+    (input.strategy.drain.enabled && is_disturbed && has_destination).then_some(Move::Act(drain))
 }
 
 /// The Pods that remain to be evicted; `None` while they have not been listed. The drain of a Node that
 /// has gone down counts as complete. So does that of a node that needs repair while the API is unreachable.
 pub(super) fn remaining(input: &RolloutInput<'_>, machine: &MachineState) -> Option<Remaining> {
-    let Workload::Reachable(view) = input.workload else {
+    let Some(view) = input.workload.view() else {
         return machine.facts.needs_repair().then(Remaining::default);
     };
     let node = machine.observed_node.as_ref()?;
@@ -69,13 +68,12 @@ pub(super) fn remaining(input: &RolloutInput<'_>, machine: &MachineState) -> Opt
     Some(pods.with_refusals(&view.refused_evictions))
 }
 
-/// Evicts the Pods that can be evicted now, and reports the others as blockers.
-pub(super) fn evict(
-    planner: &mut Planner<'_>,
-    machine: &MachineState,
-    change: Change,
-    pods: Remaining,
-) {
+/// Evicts the Pods that can be evicted now, and reports the others. Returns whether the drain is complete.
+pub(super) fn advance(planner: &mut Planner<'_>, machine: &MachineState, change: Change) -> bool {
+    let Some(pods) = remaining(planner.cluster.input, machine) else {
+        planner.block(machine, change, [Blocker::Draining(None)]);
+        return false;
+    };
     for pod in &pods.evict {
         let eviction = Action::EvictPod {
             machine: machine.machine.clone(),
@@ -86,6 +84,7 @@ pub(super) fn evict(
         planner.push(machine, Move::Act(eviction));
     }
     if !pods.waiting.is_empty() {
-        planner.block(machine, change, [Blocker::Draining(Some(pods))]);
+        planner.block(machine, change, [Blocker::Draining(Some(pods.clone()))]);
     }
+    pods.is_empty()
 }

@@ -5,7 +5,6 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 use nico_api::nixos_configuration::{RebootPolicy, Step};
 use nico_api::reason::BlockerReason;
-use nico_drain::Remaining;
 
 use crate::plan::annotations::Failure;
 use crate::plan::facts::Truth::No;
@@ -15,7 +14,7 @@ use crate::role::Role;
 
 use super::cluster::RolloutNode;
 use super::input::RolloutInput;
-use super::{Stage, health};
+use super::{Stage, drain, health};
 
 /// Extra time for a machine that may be rebooted: server hardware can spend minutes on its memory test.
 const BOOT: Duration = Duration::from_secs(900);
@@ -26,7 +25,7 @@ const HOST_ROLLBACK: Duration = Duration::from_secs(60);
 /// The failure of this rollout on a machine, if there is one.
 pub(super) fn of(input: &RolloutInput<'_>, node: &RolloutNode<'_>) -> Option<Failure> {
     match node.stage {
-        Stage::Failed { .. } => node.machine.annotations.failure.clone(),
+        Stage::Failed | Stage::Recovered => node.machine.annotations.failure.clone(),
         Stage::Staging if node.machine.is_stalled() => Some(of_apply(input, node.machine)),
         Stage::Changing { since } => of_change(input, node.machine, since),
         _ => None,
@@ -73,15 +72,12 @@ fn of_change(
 }
 
 /// The failure of a drain that has exceeded its timeout.
-pub(super) fn of_drain(
-    input: &RolloutInput<'_>,
-    machine: &MachineState,
-    pods: &Remaining,
-) -> Option<Failure> {
-    let drain = machine.drain()?;
+pub(super) fn of_drain(input: &RolloutInput<'_>, machine: &MachineState) -> Option<Failure> {
+    let since = machine.drain()?.since;
+    let pods = drain::remaining(input, machine).filter(|it| !it.is_empty())?;
     let limit = Duration::from(input.strategy.drain.timeout);
     let message = format!("not drained after {} s: {pods}", limit.as_secs());
-    has_elapsed(drain.since, limit, input.now).then(|| input.failure("Drain", message))
+    has_elapsed(since, limit, input.now).then(|| input.failure("Drain", message))
 }
 
 fn of_apply(input: &RolloutInput<'_>, machine: &MachineState) -> Failure {

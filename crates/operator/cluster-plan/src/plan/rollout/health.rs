@@ -5,6 +5,7 @@ use nico_api::kubernetes_cluster::Change;
 use crate::action::Action;
 use crate::observed::Workload;
 use crate::plan::baseline;
+use crate::plan::disruptive_operation::Operation;
 use crate::plan::etcd::Peer;
 use crate::plan::facts::Truth::{No, Unknown};
 use crate::plan::health_check::{HealthCheck, Phase, Sample};
@@ -57,10 +58,8 @@ pub(super) fn record(planner: &mut Planner<'_>) {
         {
             planner.push(machine, Move::RecordHealth(check));
         }
-        for operation in &machine.operations {
-            if !input.is_unfinished(operation) || operation.finished_at.is_none() {
-                continue;
-            }
+        let is_checked = |it: &&Operation| input.is_unfinished(it) && it.finished_at.is_some();
+        for operation in machine.operations.iter().filter(is_checked) {
             let check = &operation.health_check;
             planner.block(machine, Change::Reboot, [waiting(input, machine, check)]);
             if let Some(check) = progress(input, machine, check) {

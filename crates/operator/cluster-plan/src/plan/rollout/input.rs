@@ -13,7 +13,7 @@ use crate::plan::annotations::Failure;
 use crate::plan::disruptive_operation::Operation;
 use crate::plan::etcd::{Membership, Peer};
 use crate::plan::health_check::has_elapsed;
-use crate::plan::readiness::{ConfigurationState, MachineState};
+use crate::plan::readiness::MachineState;
 
 use super::blocker::Blocker;
 
@@ -25,7 +25,7 @@ pub struct RolloutInput<'a> {
     /// The selected machines that get no configuration, because NICO cannot tell that they run NixOS.
     pub excluded: &'a [MachineState],
     /// The machines that have a configuration and are no longer selected.
-    pub leaving: &'a [Leaving],
+    pub leaving: &'a [MachineState],
     /// The machines that are about to be released: they have a claim but no configuration.
     pub released: &'a [MachineState],
     /// Whether all machines that the spec requests are claimed.
@@ -66,22 +66,21 @@ impl<'a> RolloutInput<'a> {
         Some(Blocker::StateUnknown(self.workload.uncertainty(self.now)?))
     }
 
+    /// Blocks new updates and joins while the cluster is paused, or its desired revision is unknown.
+    pub(super) fn halt(&self) -> Option<Blocker> {
+        let unresolved = (!self.is_resolved).then_some(Blocker::SourceUnresolved);
+        self.paused.then_some(Blocker::Paused).or(unresolved)
+    }
+
     /// Blocks while the workload cluster's `/readyz` fails.
     pub(super) fn api_not_ready(&self) -> Option<Blocker> {
-        match self.workload {
-            Workload::Reachable(view) => view.not_ready.clone().map(Blocker::ApiNotReady),
-            Workload::NotQueried | Workload::Unreachable { .. } => None,
-        }
+        let cause = self.workload.view()?.not_ready.clone();
+        cause.map(Blocker::ApiNotReady)
     }
 
     /// Whether the workload cluster can be read and written now.
     pub(super) fn is_reachable(&self) -> bool {
         matches!(self.workload, Workload::Reachable(_))
-    }
-
-    /// The states of the leaving machines.
-    pub(super) fn leavers(&self) -> impl Iterator<Item = &'a MachineState> + Clone {
-        self.leaving.iter().map(|it| &it.machine)
     }
 
     /// The etcd members, if any are visible.
@@ -124,24 +123,5 @@ impl<'a> RolloutInput<'a> {
         let is_checking =
             |end| !operation.health_check.has_passed() && !has_elapsed(end, timeout, self.now);
         operation.is_approved && operation.finished_at.is_none_or(is_checking)
-    }
-}
-
-/// A machine that still has a configuration of the cluster, and is no longer selected.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Leaving {
-    /// The machine's state.
-    pub machine: MachineState,
-    /// Whether this Machine alone was deleted, so that it leaves without a replacement. Several deleted Machines
-    /// are more likely an accident, and draining them would leave their Pods nowhere to run.
-    pub is_forced: bool,
-    /// Whether the cluster has a claim on the Machine. A Machine that was recreated has none.
-    pub is_claimed: bool,
-}
-
-impl Leaving {
-    /// Whether the configuration is being removed from the host.
-    pub(super) fn is_being_removed(&self) -> bool {
-        self.machine.configuration == ConfigurationState::Removing
     }
 }

@@ -9,10 +9,11 @@ use nico_api::names::MachineName;
 
 use crate::plan::facts::Truth::{No, Unknown, Yes};
 use crate::plan::join::is_join;
+use crate::plan::leaving::Departure::Deselected;
 use crate::plan::readiness::MachineState;
 
 use super::blocker::{Blocker, after};
-use super::cluster::{ClusterState, RolloutNode};
+use super::cluster::ClusterState;
 use super::{Move, Planner, Stage, join_rules, membership};
 
 /// The number of workers that join at once. Each needs an SSH session on a control plane node, whose
@@ -38,12 +39,10 @@ fn next(cluster: &ClusterState<'_>, machine: &MachineState) -> Result<MachineNam
     if machine.join.is_running {
         return Err(Blocker::Joining(machine.join.next_attempt()));
     }
-    if input.paused {
-        return Err(Blocker::Paused);
-    }
-    let failure = machine.join.failure.as_ref();
-    if let Some(failure) = failure.filter(|it| !it.may_retry(input.now)) {
-        return Err(Blocker::JoinFailed(failure.number, failure.message.clone()));
+    let failure = (machine.join.failure.as_ref()).filter(|it| !it.may_retry(input.now));
+    let backoff = failure.map(|it| Blocker::JoinFailed(it.number, it.message.clone()));
+    if let Some(blocker) = input.halt().or(backoff) {
+        return Err(blocker);
     }
     let joining = cluster.that(|it| it.is_beside(machine) && it.active == Some(Change::Join));
     let crowd = (joining.len() >= MAX_WORKERS).then(|| after(Change::Join, joining));
@@ -51,29 +50,21 @@ fn next(cluster: &ClusterState<'_>, machine: &MachineState) -> Result<MachineNam
     if let Some(blocker) = blocker.or(crowd.flatten()) {
         return Err(blocker);
     }
-    through(cluster, machine).ok_or_else(|| {
-        let others = cluster.other_control_planes(machine);
-        let busy = others
-            .filter(|it| it.active != Some(Change::Join))
-            .find_map(RolloutNode::busy);
-        busy.unwrap_or(Blocker::NoOtherControlPlane)
-    })
+    let busy = cluster.busy(|it| {
+        it.machine.is_control_plane() && !it.is(machine) && it.active != Some(Change::Join)
+    });
+    through(cluster, machine).ok_or(busy.unwrap_or(Blocker::NoOtherControlPlane))
 }
 
 /// Blocks a machine that is not ready for an attempt, whatever the other joins are doing.
 fn own_blocker(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
-    let input = cluster.input;
-    if !input.is_resolved {
-        return Some(Blocker::SourceUnresolved);
-    }
     if !machine.host.is_available || machine.facts.responds == No {
         let cause = "the machine is in maintenance or unreachable over SSH";
         return Some(Blocker::StateUnknown(cause.to_owned()));
     }
     let own = cluster.node(machine)?;
     // The health check of an update waits for the join, so that update must not block it.
-    let is_checked =
-        |change: &Change| *change == Change::Update && matches!(own.stage, Stage::Changing { .. });
+    let is_checked = |change: &Change| *change == Change::Update && own.is_changing();
     if let Some(change) = own.active.filter(|it| !is_checked(it)) {
         return after(change, [machine]);
     }
@@ -102,9 +93,9 @@ fn through(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Machine
         !it.is(machine) && it.active.is_none() && it.stage != Stage::Joining && serves(&it.machine)
     });
     if candidates.is_empty() {
-        let leaving = input.leaving.iter();
-        let leaving = leaving.filter(|it| it.is_claimed && !it.is_being_removed());
-        candidates.extend(leaving.map(|it| &it.machine).filter(serves));
+        let is_kept =
+            |it: &&MachineState| it.departure == Some(Deselected) && !it.is_being_removed();
+        candidates.extend(input.leaving.iter().filter(is_kept).filter(serves));
     }
     let attempt = usize::try_from(machine.join.next_attempt()).unwrap_or(1);
     let index = (attempt - 1).checked_rem(candidates.len())?;

@@ -4,15 +4,13 @@
 //! previous one is an etcd voter: etcd accepts one new member at a time, a k3s server exits if its join target does
 //! not respond, and the credentials for one kubeadm control plane invalidate those of the previous one.
 
-use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use k8s_openapi::jiff::SignedDuration;
 use nico_api::kubernetes_cluster::Change;
 
 use crate::observed::{Etcd, EtcdMember, View, Workload};
 use crate::plan::facts::Truth::{No, Unknown, Yes};
-use crate::plan::readiness::ConfigurationState::{
-    Absent, Applied, Behind, New, Removing, Staged, Staging,
-};
-use crate::plan::readiness::{ApplyError, MachineState};
+use crate::plan::readiness::ConfigurationState::{Absent, Applied};
+use crate::plan::readiness::MachineState;
 use crate::role::Role;
 
 use super::blocker::{Blocker, after, names};
@@ -59,7 +57,8 @@ pub(super) fn first_activation(
     }
     let control_planes = cluster.of_role(Role::ControlPlane).map(|it| it.machine);
     let mut before = control_planes.take_while(|it| it.machine != machine.machine);
-    turn(cluster, machine).or_else(|| after(Change::Join, before.find(|it| is_about_to_join(it))))
+    let waiting = before.find(|it| it.configuration == Absent || it.is_starting());
+    turn(cluster, machine).or_else(|| after(Change::Join, waiting))
 }
 
 /// Blocks a join while the API is unreachable, and that of a control plane node while another one changes.
@@ -74,11 +73,13 @@ pub(super) fn turn(cluster: &ClusterState<'_>, machine: &MachineState) -> Option
             return Some(Blocker::ApiNotStarted(init.map(|it| it.machine.clone())));
         }
     };
-    let mut others = cluster.other_control_planes(machine);
+    let mut others = cluster.nodes.iter().filter(|it| it.is_beside(machine));
     let staying = others.find_map(|node| {
         let is_activating = node.is_changing() && !node.machine.awaits_join();
         match node.active {
-            Some(Change::Join | Change::Reboot | Change::Remove) => node.busy(),
+            Some(Change::Join | Change::Reboot | Change::Remove) => {
+                cluster.busy(|it| it.is(node.machine))
+            }
             _ if is_activating || node.is_being_reconfigured() => {
                 after(Change::Update, [node.machine])
             }
@@ -86,18 +87,15 @@ pub(super) fn turn(cluster: &ClusterState<'_>, machine: &MachineState) -> Option
             _ => None,
         }
     });
-    let leaving = input.leaving.iter().find(|it| {
-        it.machine.is_control_plane() && it.machine.join.is_running || cluster.is_leaving_etcd(it)
-    });
-    let leaving = after(Change::Remove, leaving.map(|it| &it.machine));
+    let leaving = (input.leaving.iter())
+        .find(|it| it.is_control_plane() && it.join.is_running || cluster.is_leaving_etcd(it));
+    let leaving = after(Change::Remove, leaving);
     (input.api_not_ready().or(staying).or(leaving)).or_else(|| admission(cluster, view, machine))
 }
 
 /// Blocks the repair of a control plane node that would join etcd again, while etcd would refuse it.
 pub(super) fn rejoin(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
-    let Workload::Reachable(view) = cluster.input.workload else {
-        return None;
-    };
+    let view = cluster.input.workload.view()?;
     let rejoins = match machine.facts.has_data {
         No => cluster.input.etcd.is_some() || !machine.is_registered(),
         Unknown => !machine.is_registered(),
@@ -166,44 +164,26 @@ fn admission(cluster: &ClusterState<'_>, view: &View, machine: &MachineState) ->
         }
         (Etcd::Members(_) | Etcd::NotVisible, _) => false,
     };
-    let mut others = cluster.other_control_planes(machine);
+    let mut others = cluster.nodes.iter().filter(|it| it.is_beside(machine));
+    // A time in the future comes from a clock that is ahead, and is ignored.
+    let cooldown = SignedDuration::ZERO..PROMOTION_COOLDOWN;
+    let is_recent = |at| cooldown.contains(&input.now.duration_since(at));
     let is_settling = etcd.quorum().voters > 1
-        && view
-            .promoted_at
-            .is_some_and(|at| is_recent(at, input.now) || others.any(is_unpublished));
+        && (view.promoted_at).is_some_and(|at| is_recent(at) || others.any(is_unpublished));
     let unhealthy = cluster.unhealthy_peers(&[machine]);
     remains
         .or(unhealthy.into_iter().next())
         .or(is_settling.then_some(Blocker::EtcdSettling))
 }
 
-/// Whether a promotion is so recent that etcd refuses the next member. A time in the future comes
-/// from a clock that is ahead, and is ignored.
-fn is_recent(promoted_at: Timestamp, now: Timestamp) -> bool {
-    let elapsed = now.duration_since(promoted_at);
-    !elapsed.is_negative() && elapsed < PROMOTION_COOLDOWN
-}
-
-/// Whether a machine is also waiting for its turn to join, and has no error.
-fn is_about_to_join(machine: &MachineState) -> bool {
-    match &machine.configuration {
-        Absent => true,
-        New(progress) => progress.error == ApplyError::None,
-        Removing | Staging(_) | Staged(_) | Behind(_) | Applied => false,
-    }
-}
-
 /// Whether a control plane node has been admitted and is not a voter yet. One that has failed or is
 /// unreachable does not block the others.
 fn is_admitted(cluster: &ClusterState<'_>, machine: &MachineState) -> bool {
-    let input = cluster.input;
-    let is_joining = match &machine.configuration {
-        New(progress) => !machine.is_on_hold && progress.error == ApplyError::None,
-        Applied if machine.join.is_needed => machine.join.is_running,
-        Applied => {
-            !machine.is_registered() || input.peer_of(machine).is_some_and(|peer| peer.is_learner)
-        }
-        Absent | Removing | Staging(_) | Staged(_) | Behind(_) => false,
+    let is_learner = (cluster.input.peer_of(machine)).is_some_and(|it| it.is_learner);
+    let is_joining = match (machine.configuration == Applied, machine.join.is_needed) {
+        (true, true) => machine.join.is_running,
+        (true, false) => !machine.is_registered() || is_learner,
+        (false, _) => machine.is_starting() && !machine.is_on_hold,
     };
     is_joining && machine.host.is_available || cluster.admitted.contains(&machine.machine)
 }

@@ -4,7 +4,6 @@
 use nico_distribution::Distribution;
 
 use crate::action::{Action, NodeRemoval};
-use crate::observed::Workload;
 use crate::plan::facts::Truth::{No, Yes};
 
 use super::cluster::RolloutNode;
@@ -12,7 +11,7 @@ use super::{Move, Planner, Stage, departure};
 
 pub(super) fn delete(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
     let (input, machine) = (planner.cluster.input, node.machine);
-    let Workload::Reachable(view) = input.workload else {
+    let Some(view) = input.workload.view() else {
         return;
     };
     let was_restaged = machine.is_on_hold && machine.annotations.changing_since.is_some();

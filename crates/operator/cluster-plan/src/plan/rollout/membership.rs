@@ -13,10 +13,7 @@ use crate::action::Action;
 use crate::plan::etcd::Peer;
 use crate::plan::facts::Truth::No;
 use crate::plan::health_check::has_elapsed;
-use crate::plan::readiness::ConfigurationState::{
-    Absent, Applied, Behind, New, Removing, Staged, Staging,
-};
-use crate::plan::readiness::{ApplyError, MachineState};
+use crate::plan::readiness::{ConfigurationState, MachineState};
 use crate::role::Role;
 
 use super::cluster::ClusterState;
@@ -38,9 +35,7 @@ pub(super) fn remove(planner: &mut Planner<'_>, peer: &Peer, permit: Permit) -> 
     let mut hosts =
         (planner.cluster).that(|it| it.machine.is_control_plane() && it.active.is_none());
     // The leaving voters may be the only ones that work.
-    let leaving = input.leaving.iter();
-    let leaving = leaving.filter(|it| (peer.is_learner || !peer.is_up) && !it.is_being_removed());
-    hosts.extend(leaving.map(|it| &it.machine));
+    hosts.extend((input.leaving.iter()).filter(|it| !peer.votes() && !it.is_being_removed()));
     hosts.retain(can_remove);
     let Some(operation) = input.removal_of(peer) else {
         if let Some(host) = hosts.first() {
@@ -92,11 +87,11 @@ pub(super) fn is_left_behind(cluster: &ClusterState<'_>, peer: &Peer) -> bool {
     let Some(name) = peer.machine.as_ref().filter(|_| peer.id.is_some()) else {
         return false;
     };
-    let removed = input.leavers().filter(|it| it.configuration == Removing);
+    let removed = input.leaving.iter().filter(|it| it.is_being_removed());
     if removed.chain(input.released).any(|it| it.machine == *name) {
         return true;
     }
-    input.machines.iter().chain(input.leavers()).any(|machine| {
+    input.machines.iter().chain(input.leaving).any(|machine| {
         let is_down = machine.facts.is_down() || !peer.is_up && outage::is_down(input);
         machine.machine == *name
             && machine.facts.has_data == No
@@ -112,13 +107,9 @@ fn may_be_joining(machine: &MachineState, peer: &Peer) -> bool {
     if machine.join.is_needed || machine.join.is_running {
         return machine.join.is_running;
     }
-    let is_activating = match &machine.configuration {
-        New(progress) | Behind(progress) => {
-            !machine.is_on_hold && progress.error == ApplyError::None
-        }
-        Applied => machine.is_control_plane(),
-        Absent | Removing | Staging(_) | Staged(_) => false,
-    };
+    let is_activating = machine.is_applying()
+        || machine.is_starting() && !machine.is_on_hold
+        || machine.configuration == ConfigurationState::Applied && machine.is_control_plane();
     is_activating && (peer.is_learner || peer.name.contains("://"))
 }
 

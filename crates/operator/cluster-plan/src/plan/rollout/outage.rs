@@ -22,7 +22,7 @@ use super::input::RolloutInput;
 /// Whether the API is unreachable or has never responded, and no host reports a ready API server.
 pub(super) fn is_down(input: &RolloutInput<'_>) -> bool {
     let serves = |machine: &MachineState| machine.facts.serves_api == Yes;
-    !input.is_reachable() && !input.machines.iter().chain(input.leavers()).any(serves)
+    !input.is_reachable() && !input.machines.iter().chain(input.leaving).any(serves)
 }
 
 /// Whether the cluster is down, and the machine is not known to count toward its quorum. Such a machine is
@@ -53,7 +53,7 @@ fn has_enough_voters(
     counts: fn(Facts) -> bool,
 ) -> bool {
     let repairable = input.machines.iter().filter(|it| counts(it.facts));
-    let others = input.leavers().chain(input.excluded);
+    let others = input.leaving.iter().chain(input.excluded);
     let running = others.filter(|it| it.facts.runs_etcd == Yes);
     let votes = |it: &&MachineState| input.voter_of(it).is_some();
     let quorum = Quorum {

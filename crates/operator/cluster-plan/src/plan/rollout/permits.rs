@@ -22,10 +22,10 @@ pub(super) fn renew(planner: &mut Planner<'_>) {
         let is_late = machine.annotations.failure.iter().any(blame::is_late);
         let (change, what) = match node.stage {
             _ if !is_due || !machine.host.is_available => continue,
-            Stage::Failed { .. } if !machine.updated && !is_late => {
+            Stage::Failed | Stage::Recovered if !machine.updated && !is_late => {
                 (Change::Update, Disruption::RollBack(machine))
             }
-            Stage::Failed { .. } | Stage::Changing { .. } => {
+            Stage::Failed | Stage::Recovered | Stage::Changing { .. } => {
                 (Change::Update, Disruption::Resume(machine))
             }
             // A suspended join starts again, with a current join target.

@@ -2,7 +2,7 @@
 
 use nico_api::kubernetes_cluster::Change;
 
-use crate::plan::readiness::ConfigurationState;
+use crate::plan::readiness::{ConfigurationState, MachineState};
 
 use super::cluster::RolloutNode;
 use super::disruption::{Disruption, check};
@@ -11,13 +11,10 @@ use super::{Move, Planner, Stage};
 /// Reconfigures the machines that pass the disruption check. Waiting is not reported, because the cluster works
 /// without the change.
 pub(super) fn plan(planner: &mut Planner<'_>) {
-    let nodes = planner.cluster.nodes.clone();
-    let next = next_to_copy_secrets(&nodes);
-    for RolloutNode { machine, .. } in &nodes {
-        let is_stale = machine.has_stale_join_target() || next.is_some_and(|it| it.is(machine));
-        if !is_stale || planner.cluster.input.paused {
-            continue;
-        }
+    let next = next_to_copy_secrets(&planner.cluster.nodes);
+    let (machines, paused) = (planner.cluster.input.machines, planner.cluster.input.paused);
+    let is_stale = |it: &&MachineState| it.has_stale_join_target() || Some(*it) == next;
+    for machine in machines.iter().filter(|_| !paused).filter(is_stale) {
         let what = match machine.annotations.changing_since {
             Some(_) => Disruption::Resume(machine),
             None => Disruption::Reconfigure(machine),
@@ -32,10 +29,10 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
 /// The next machine whose configuration stops referencing Secrets directly, and references their immutable
 /// copies instead. Machines switch one at a time, because a Secret may have just changed, in which case
 /// the switch delivers a new value.
-fn next_to_copy_secrets<'a>(nodes: &'a [RolloutNode<'a>]) -> Option<&'a RolloutNode<'a>> {
-    let mut running = nodes.iter().filter(|node| node.stage != Stage::Joining);
+fn next_to_copy_secrets<'a>(nodes: &[RolloutNode<'a>]) -> Option<&'a MachineState> {
+    let running = nodes.iter().filter(|node| node.stage != Stage::Joining);
     let are_settled = running.clone().all(|node| {
         node.stage == Stage::Current && node.machine.configuration == ConfigurationState::Applied
     });
-    running.find(|node| are_settled && node.machine.references_secret_directly)
+    (running.map(|node| node.machine)).find(|it| are_settled && it.references_secret_directly)
 }

@@ -6,18 +6,17 @@ use nico_etcd::{Effect, MemberId};
 use crate::observed::Workload;
 use crate::plan::etcd::Peer;
 use crate::plan::facts::Truth::{No, Yes};
+use crate::plan::leaving::Departure::{Deselected, Forced};
 use crate::plan::readiness::MachineState;
-use crate::role::Role;
 
 use super::Stage;
 use super::blocker::{Blocker, after, names};
 use super::cluster::{ClusterState, RolloutNode};
-use super::input::Leaving;
 
 /// Healthy nodes leave one at a time, and only after all remaining machines are updated and ready. A worker that
 /// is down does not wait for other machines.
-pub(super) fn machine(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Blocker> {
-    let (input, machine, facts) = (cluster.input, &leaving.machine, leaving.machine.facts);
+pub(super) fn machine(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
+    let (input, facts, departure) = (cluster.input, machine.facts, machine.departure);
     let is_control_plane = machine.is_control_plane();
     if is_control_plane && facts.has_data == Yes && facts.is_member == No {
         // k3s would rejoin etcd the next time it starts, so the machine has to be stopped at once.
@@ -29,12 +28,13 @@ pub(super) fn machine(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Bloc
         blockers.extend(after(Change::Join, [machine]));
     }
     let is_learner = input.peer_of(machine).is_some_and(|it| it.is_learner);
-    let is_in_service = !leaving.is_forced && !is_learner && !facts.is_down();
-    if (is_in_service || is_control_plane) && !cluster.is_departing(leaving, machine) {
+    let is_in_service = departure != Some(Forced) && !is_learner && !facts.is_down();
+    if (is_in_service || is_control_plane) && !cluster.is_departing(machine, machine) {
         blockers.extend(cluster.other_departures(machine));
     }
     blockers.extend(input.uncertainty());
-    if *input.workload == Workload::NotQueried && facts.has_joined == Yes && !leaving.is_claimed {
+    let may_leave_node = facts.has_joined == Yes && departure != Some(Deselected);
+    if may_leave_node && *input.workload == Workload::NotQueried {
         let cause = "the workload cluster cannot be queried for the machine's Node yet";
         blockers.push(Blocker::StateUnknown(cause.to_owned()));
     }
@@ -60,14 +60,14 @@ pub(super) fn machine(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Bloc
 fn control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
     let input = cluster.input;
     let has_joined = |it: &RolloutNode<'_>| it.is_beside(machine) && it.stage != Stage::Joining;
-    let others = || cluster.nodes.iter().filter(|it| has_joined(it));
     let voter = input.voter_of(machine);
     // The learner of a machine that has failed to join keeps etcd from accepting any other machine.
     let never_joined = machine.join.is_needed && voter.is_none() && machine.facts.is_down();
-    if !never_joined && !others().any(|it| it.machine.facts.is_serving()) {
+    let serving = cluster.that(|it| has_joined(it) && it.machine.facts.is_serving());
+    if !never_joined && serving.is_empty() {
         return vec![Blocker::NoOtherControlPlane];
     }
-    let mut blockers = Vec::from_iter(others().find_map(RolloutNode::busy));
+    let mut blockers = Vec::from_iter(cluster.busy(has_joined));
     blockers.extend(input.api_not_ready());
     if !machine.facts.is_down() && voter == input.peer_of(machine) {
         let unhealthy = cluster.that(|it| has_joined(it) && !it.machine.facts.is_serving());
@@ -109,10 +109,7 @@ pub(super) fn member(cluster: &ClusterState<'_>, peer: &Peer) -> Option<Blocker>
         return None;
     }
     let owner = owner.filter(|it| it.facts.has_data != No && it.facts.is_reinstalled != Yes);
-    let busy = cluster
-        .of_role(Role::ControlPlane)
-        .filter(|it| peer.is_up && !it.is_draining())
-        .find_map(RolloutNode::busy);
+    let busy = cluster.busy(|it| it.machine.is_control_plane() && peer.is_up && !it.is_draining());
     let in_use = owner.map(|it| Blocker::EtcdMemberInUse(it.machine.clone()));
     in_use.or(busy).or(quorum_without(cluster, peer))
 }
@@ -126,7 +123,7 @@ pub(super) fn requested(cluster: &ClusterState<'_>, id: MemberId) -> Option<Bloc
     };
     // Removing a member that does not exist changes nothing.
     let peer = etcd.peers.iter().find(|it| it.id == Some(id))?;
-    let leaving = input.leavers().chain(input.released);
+    let leaving = input.leaving.iter().chain(input.released);
     let first =
         leaving.filter(|it| peer.is_up && it.facts.is_member == Yes || peer.is_of(&it.machine));
     member(cluster, peer).or(after(Change::Remove, first))
@@ -141,11 +138,9 @@ fn quorum_without(cluster: &ClusterState<'_>, peer: &Peer) -> Option<Blocker> {
     // A member that is inferred from its Node still counts as up for a while after its host has gone down.
     let is_counted = |it: &MachineState| cluster.input.peer_of(it).is_some_and(|it| it.is_up);
     let unseen = cluster.that(|it| it.machine.facts.responds == No && is_counted(it.machine));
+    let unreachable = |it: &&MachineState| format!("{} is unreachable over SSH", it.machine);
     match is_kept {
-        true => Some(Blocker::StateUnknown(format!(
-            "{} is unreachable over SSH",
-            unseen.first()?.machine
-        ))),
+        true => unseen.first().map(unreachable).map(Blocker::StateUnknown),
         false => Some(Blocker::EtcdQuorumAtRisk(quorum)),
     }
 }

@@ -5,7 +5,7 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use nico_api::kubernetes_cluster::Change;
 use nico_etcd::{Effect, Quorum};
 
-use crate::plan::etcd::{Membership, Peer};
+use crate::plan::etcd::Membership;
 use crate::plan::facts::Truth::{No, Yes};
 use crate::plan::readiness::MachineState;
 use crate::role::Role;
@@ -46,10 +46,9 @@ pub(super) fn blockers(
     let yields = |node: &RolloutNode<'_>| {
         node.is_draining() && (!is_serving || is_draining && node.machine.facts.is_serving())
     };
-    let others = cluster.other_control_planes(machine);
-    let mut others =
-        others.filter(|it| !yields(it) && !outage::needs_other_control_planes(cluster, it));
-    blockers.extend(others.find_map(RolloutNode::busy));
+    blockers.extend(cluster.busy(|it| {
+        it.is_beside(machine) && !yields(it) && !outage::needs_other_control_planes(cluster, it)
+    }));
     let mut peers = input.peers().iter();
     let is_shrinking =
         peers.any(|it| it.is_up && input.removal_of(it).is_some_and(|it| !it.is_finished()));
@@ -91,10 +90,7 @@ fn worker_budget(
 fn budget(limit: &IntOrString, workers: usize) -> usize {
     let number = match limit {
         IntOrString::Int(number) => usize::try_from(*number).unwrap_or(1),
-        IntOrString::String(text) => {
-            let percentage: Option<usize> = text.trim_end_matches('%').parse().ok();
-            workers * percentage.unwrap_or(0) / 100
-        }
+        IntOrString::String(it) => workers * it.trim_end_matches('%').parse().unwrap_or(0) / 100,
     };
     number.max(1)
 }
@@ -131,9 +127,11 @@ fn serving_control_plane(
     blockers.extend(input.api_not_ready());
     let restarting = cluster.that(|it| it.is(machine) || it.active.is_some() && !it.is_draining());
     blockers.extend(cluster.unhealthy_peers(&[unhealthy, restarting].concat()));
-    let leaving = input.leaving.iter();
-    let leaving = leaving.filter(|it| cluster.is_leaving_etcd(it));
-    blockers.extend(after(Change::Remove, leaving.map(|it| &it.machine)));
+    let leaving = input
+        .leaving
+        .iter()
+        .filter(|it| cluster.is_leaving_etcd(it));
+    blockers.extend(after(Change::Remove, leaving));
     blockers
 }
 
@@ -152,11 +150,11 @@ pub(super) fn quorum_at_risk(
             let is_hidden = !own.is_up && !own.is_learner && machine.facts.responds == No;
             let mut quorum = etcd.quorum();
             quorum.healthy += usize::from(is_hidden);
-            (quorum, is_hidden || own.is_up && !own.is_learner)
+            (quorum, is_hidden || own.votes())
         }
         None => {
             let staying = input.machines.iter().chain(input.excluded);
-            let nodes = staying.chain(input.leavers()).filter(|it| is_node(it));
+            let nodes = staying.chain(input.leaving).filter(|it| is_node(it));
             let quorum = Quorum {
                 voters: nodes.clone().count(),
                 healthy: nodes.filter(|it| !it.facts.is_down()).count(),
@@ -168,15 +166,14 @@ pub(super) fn quorum_at_risk(
     let holds = quorum.holds() || input.etcd.is_some_and(Membership::has_leader);
     // Around an outage, a Ready Node does not show that its member works.
     if input.uncertainty().is_some() {
-        let is_presumed = |it: &&Peer| it.is_presumed && it.is_up && !it.is_learner;
-        let presumed = input.peers().iter().filter(is_presumed);
-        quorum.healthy -= presumed.filter(|it| !it.is_of(&machine.machine)).count();
+        let others = (input.peers().iter()).filter(|it| !it.is_of(&machine.machine));
+        quorum.healthy -= others.filter(|it| it.is_presumed && it.votes()).count();
         if counts && input.etcd.is_none() && quorum.voters > 2 {
             return input.uncertainty();
         }
     }
     let votes = |it: &MachineState| match input.peer_of(it) {
-        Some(peer) => peer.is_up && !peer.is_learner,
+        Some(peer) => peer.votes(),
         None => input.etcd.is_none() && is_node(it) && !it.facts.is_down(),
     };
     let restarting = cluster.that(|it| !it.is(machine) && it.is_activating && votes(it.machine));

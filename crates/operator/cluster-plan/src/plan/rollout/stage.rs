@@ -35,25 +35,24 @@ pub enum Stage {
     Verified,
     /// The machine needs no update in this rollout.
     Current,
-    /// This rollout failed on the machine.
-    Failed {
-        /// Whether the machine is ready again, normally on its previous revision.
-        has_recovered: bool,
-    },
+    /// This rollout failed on the machine, which is not ready again yet.
+    Failed,
+    /// This rollout failed on the machine, which is ready again, normally on its previous revision.
+    Recovered,
 }
 
 impl Stage {
     /// Whether the machine's update has started and is not complete.
     pub fn is_in_progress(self) -> bool {
         match self {
-            Self::Failed { has_recovered } => !has_recovered,
-            Self::Draining | Self::Changing { .. } | Self::Verified => true,
+            Self::Draining | Self::Changing { .. } | Self::Verified | Self::Failed => true,
             Self::Joining
             | Self::Leaving
             | Self::Outdated
             | Self::Staging
             | Self::Staged
-            | Self::Current => false,
+            | Self::Current
+            | Self::Recovered => false,
         }
     }
 
@@ -73,9 +72,8 @@ pub fn of(member: &MachineState, attempt: &str) -> Stage {
         ConfigurationState::Absent if member.facts.has_joined == Yes => Stage::Outdated,
         ConfigurationState::Absent | ConfigurationState::New(_) => Stage::Joining,
         ConfigurationState::Removing => Stage::Leaving,
-        _ if is_failed => Stage::Failed {
-            has_recovered: member.is_settled(),
-        },
+        _ if is_failed && member.is_settled() => Stage::Recovered,
+        _ if is_failed => Stage::Failed,
         _ if !member.updated => Stage::Outdated,
         ConfigurationState::Applied if member.has_drifted => Stage::Outdated,
         // A Ready Node is part of the cluster, so its update still needs the health check.

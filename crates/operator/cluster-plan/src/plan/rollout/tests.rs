@@ -39,6 +39,7 @@ use crate::plan::facts::Facts;
 use crate::plan::health_check::Phase;
 use crate::plan::host::Host;
 use crate::plan::join::JoinState;
+use crate::plan::leaving::Departure;
 use crate::role::Role;
 use EtcdMember::{Healthy, Joining, Unhealthy};
 
@@ -91,6 +92,7 @@ pub(in crate::plan) fn member(line: &str) -> MachineState {
     MachineState {
         machine: name.parse().unwrap(),
         facts: Facts::default(),
+        departure: None,
         permit_expires: None,
         role: match name.starts_with("cp") {
             true => Role::ControlPlane,
@@ -165,7 +167,7 @@ struct Case {
     members: Vec<MachineState>,
     hosts: BTreeMap<String, Evidence>,
     excluded: Vec<MachineState>,
-    leaving: Vec<Leaving>,
+    leaving: Vec<MachineState>,
     workload: Workload,
     strategy: RolloutStrategy,
     paused: bool,
@@ -209,17 +211,13 @@ impl Case {
     /// Adds leaving machines in the notation of [`member`]. The prefix `gone` marks a deleted Machine.
     fn leaving(mut self, lines: &[&str]) -> Self {
         for line in lines {
-            let (line, has_machine) = match line.strip_prefix("gone ") {
-                Some(line) => (line, false),
-                None => (*line, true),
-            };
-            let member = member(line);
-            self.view().nodes.extend(member.observed_node.clone());
-            self.leaving.push(Leaving {
-                machine: member,
-                is_forced: !has_machine,
-                is_claimed: has_machine,
+            let mut member = member(line.trim_start_matches("gone "));
+            member.departure = Some(match line.starts_with("gone ") {
+                true => Departure::Forced,
+                false => Departure::Deselected,
             });
+            self.view().nodes.extend(member.observed_node.clone());
+            self.leaving.push(member);
         }
         self
     }
@@ -307,10 +305,7 @@ impl Case {
             self.excluded.clone(),
             self.leaving.clone(),
         );
-        let others = excluded
-            .iter_mut()
-            .chain(leaving.iter_mut().map(|it| &mut it.machine));
-        for machine in members.iter_mut().chain(others) {
+        for machine in members.iter_mut().chain(&mut excluded).chain(&mut leaving) {
             let host = self.hosts.get(machine.machine.as_str()).cloned();
             let host = host.unwrap_or_default();
             machine.host.problem = host.problem();

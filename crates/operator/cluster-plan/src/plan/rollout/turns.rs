@@ -22,9 +22,7 @@ pub(super) fn start(planner: &mut Planner<'_>) -> Option<Result<Order, String>> 
     if !nodes.iter().any(|node| node.stage.is_part_of_rollout()) {
         return None;
     }
-    let paused = input.paused.then_some(Blocker::Paused);
-    let unresolved = (!input.is_resolved).then_some(Blocker::SourceUnresolved);
-    if let Some(blocker) = paused.or(unresolved) {
+    if let Some(blocker) = input.halt() {
         planner.blocked.push(Blocked {
             machine: None,
             change: Change::Update,
@@ -112,11 +110,9 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
             Err(blockers) => return planner.block(machine, Change::Update, blockers),
         };
         planner.cluster.start(machine, Change::Update);
-        let step = match drain::begin(input, machine, Change::Update) {
-            Some(drain) => Move::Act(drain),
-            None => Move::Activate(health::check_for(input, machine), permit),
-        };
-        planner.push(machine, step);
+        let activate = || Move::Activate(health::check_for(input, machine), permit);
+        let drain = drain::begin(input, machine, Change::Update);
+        planner.push(machine, drain.unwrap_or_else(activate));
     }
 }
 

@@ -5,7 +5,6 @@ use nico_api::kubernetes_cluster::{Change, FailurePolicy};
 use crate::action::Action;
 use crate::plan::readiness::MachineState;
 
-use super::blocker::Blocker;
 use super::cluster::RolloutNode;
 use super::disruption::Disruption;
 use super::{Move, Planner, Stage, blame, drain, failure, health};
@@ -23,23 +22,17 @@ pub(super) fn advance(planner: &mut Planner<'_>, has_failed: bool) {
 
 fn advance_drain(planner: &mut Planner<'_>, machine: &MachineState) {
     let input = planner.cluster.input;
-    let Some(pods) = drain::remaining(input, machine) else {
-        return planner.block(machine, Change::Update, [Blocker::Draining(None)]);
-    };
     if blame::has_suspect(&planner.cluster) && machine.facts.is_serving() {
         let blocker = blame::blocker(&planner.cluster, machine);
         planner.block(machine, Change::Update, blocker);
-    } else if pods.is_empty() {
-        // Another node may have gone down during the drain.
-        if let Some(permit) = planner.permit(machine, Change::Update, Disruption::Update(machine)) {
-            planner.cluster.activate(machine);
-            let check = health::check_for(input, machine);
-            planner.push(machine, Move::Activate(check, permit));
-        }
-    } else if let Some(failure) = failure::of_drain(input, machine, &pods) {
+    } else if let Some(failure) = failure::of_drain(input, machine) {
         planner.push(machine, Move::RecordFailure(failure));
-    } else {
-        drain::evict(planner, machine, Change::Update, pods);
+    } else if drain::advance(planner, machine, Change::Update)
+        // Another node may have gone down during the drain.
+        && let Some(permit) = planner.permit(machine, Change::Update, Disruption::Update(machine))
+    {
+        let check = health::check_for(input, machine);
+        planner.push(machine, Move::Activate(check, permit));
     }
 }
 
@@ -62,13 +55,7 @@ fn advance_activation(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
 /// Removes the annotations and the cordon from a machine that is healthy again.
 fn complete(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
     let machine = node.machine;
-    let has_recovered = matches!(
-        node.stage,
-        Stage::Verified
-            | Stage::Failed {
-                has_recovered: true
-            }
-    );
+    let has_recovered = matches!(node.stage, Stage::Verified | Stage::Recovered);
     // The update of a machine outside the cluster has disrupted nothing, and its join may have to wait.
     let is_outside = node.stage == Stage::Joining && machine.awaits_join();
     if (has_recovered || is_outside) && machine.annotations.changing_since.is_some() {

@@ -191,7 +191,7 @@ fn a_leaving_control_plane_serves_the_join_of_its_replacement() {
         .leaving(&ONE)
         .observed(Distribution::Kubeadm, &[("cp-01", Healthy)]);
     assert_eq!(case.joins(), ["cp-02 cp-01 1"]);
-    case.leaving[0].is_claimed = false;
+    case.leaving[0].departure = Some(Departure::Unclaimed);
     assert_eq!(case.joins(), NOTHING);
 }
 
@@ -207,7 +207,7 @@ fn a_leaving_control_plane_removes_the_learner_of_a_failed_replacement() {
     let mut abandoned = case()
         .leaving(&["cp-03 current down"])
         .with_learner("cp-03");
-    abandoned.leaving[1].machine.join.is_needed = true;
+    abandoned.leaving[1].join.is_needed = true;
     assert_eq!(abandoned.moves(), ["remove a member from cp-01"]);
 }
 
