@@ -58,6 +58,11 @@ impl Workload {
         }
     }
 
+    /// Whether the cluster is unreachable, and has been since `time` or longer.
+    pub(crate) fn was_down(&self, time: Timestamp) -> bool {
+        matches!(self, Self::Unreachable { since, .. } if *since <= time)
+    }
+
     /// Whether the cluster has been unreachable for so long that its state is unknown.
     pub fn is_long_unreachable(&self, now: Timestamp) -> bool {
         match self {

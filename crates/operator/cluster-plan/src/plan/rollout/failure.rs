@@ -7,7 +7,7 @@ use nico_api::nixos_configuration::{RebootPolicy, Step};
 use nico_api::reason::BlockerReason;
 
 use crate::plan::annotations::Failure;
-use crate::plan::facts::Truth::No;
+use crate::plan::facts::Truth::{No, Yes};
 use crate::plan::health_check::has_elapsed;
 use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState};
 use crate::role::Role;
@@ -53,11 +53,16 @@ fn of_change(
     if !has_elapsed(since, limit + grace, input.now) {
         return None;
     }
-    // The health of a worker cannot be checked without the API server, and a rollback could undo its fix.
-    // During an outage, its host can still report that it is down. Just afterwards, its Node may only be late.
+    // A rollback could undo a fix. A worker cannot be checked without the API server, unless its host reports that it
+    // is down. An outage that began before the change is no evidence against a control plane that works.
     let is_applied = machine.configuration == ConfigurationState::Applied;
-    let may_serve = machine.facts.serves != No || input.is_reachable();
-    if machine.role == Role::Worker && is_applied && may_serve && input.uncertainty().is_some() {
+    let may_serve = match machine.role {
+        Role::Worker => machine.facts.serves != No || input.is_reachable(),
+        Role::ControlPlane => {
+            machine.facts.runs_components == Yes && input.workload.was_down(since)
+        }
+    };
+    if is_applied && may_serve && input.uncertainty().is_some() {
         return None;
     }
     // A healthy node may finish its health check after the timeout, because an operator restart can delay

@@ -242,3 +242,42 @@ fn a_kubelet_that_is_restarted_by_hand_does_not_pass_with_the_lease_of_that_star
     ];
     converges(&Setup::one_cluster(Kubeadm, 1, 2), &events);
 }
+
+/// Both nodes run a bad commit, so the rollback of the first one would undo its fix.
+#[test]
+fn a_repair_is_not_rolled_back_because_the_outage_goes_on() {
+    let events = [
+        Event::Pass(18),
+        run(5, 7),
+        Event::Reinstall(9),
+        run(3, 19),
+        Event::Pass(11),
+        push_that_breaks(Component::ApiServer, 0),
+        run(8, 16),
+        Event::ToggleAlarm(2, 12),
+        Event::ToggleApiServer(13),
+        Event::RenewMachineId(1),
+        Event::ApplyAll,
+        run(5, 11),
+        Event::Request(9, OperationType::Reboot),
+        Event::Push(0, Quality::Good),
+        Event::FailOperation,
+        run(2, 13),
+        Event::TogglePartition(0),
+        Event::Pass(537),
+        run(10, 7),
+    ];
+    let mut setup = Setup::one_cluster(Kubeadm, 2, 2);
+    setup.starts_ready = false;
+    (setup.clusters).extend(Setup::one_cluster(Unknown, 3, 1).clusters);
+    for shape in &mut setup.clusters {
+        shape.drains = false;
+    }
+    setup.clusters[0].needs_credentials = true;
+    setup.clusters[0].taints_control_planes = true;
+    let mut world = world_after(&setup, &events);
+    let log = world.recent_log();
+    assert!(log.contains("m-001 activates commit 2"), "{log}");
+    assert!(!log.contains("roll back"), "{log}");
+    world.recover_and_converge().unwrap();
+}
