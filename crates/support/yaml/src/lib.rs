@@ -10,6 +10,7 @@ mod manifests;
 mod node;
 mod read;
 pub mod scalar;
+mod spaces;
 mod write;
 
 pub use encoding::{decode, decode_utf_16, encode_like};

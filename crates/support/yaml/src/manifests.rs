@@ -14,7 +14,7 @@ use crate::encoding::decode;
 use crate::error::{Error, Origin};
 use crate::node::{Node, Value};
 use crate::read::{Dialect, read_as};
-use crate::{lenient, scalar};
+use crate::{lenient, scalar, spaces};
 
 /// A Kubernetes object from a file. It has no `Debug`, because it may be a Secret.
 pub struct Manifest {
@@ -46,6 +46,7 @@ pub fn read_manifests(bytes: &[u8], file: &str) -> Result<Vec<Manifest>, Error> 
     if !text.ends_with('\n') {
         text.push('\n');
     }
+    spaces::check(&text, file)?;
     let mut manifests = Vec::new();
     for document in documents(&text, file)? {
         check_scalars(&document, is_lossy)?;
