@@ -52,12 +52,27 @@ pub fn check(object: &Object) -> Option<Problem> {
         return Some(Problem::new(object.node.get("kind")?.at, message));
     }
     let elsewhere = || KNOWN.iter().filter(move |known| known.kind == kind);
-    let is_near =
-        |known: &&Known| !group.is_empty() && nearest(group, [known.group].into_iter()).is_some();
+    // The Helm operator of Flux 1 has such a group.
+    let may_mean_flux = object.api_version() != "helm.fluxcd.io/v1";
+    let is_near = |known: &&Known| {
+        !group.is_empty() && nearest(group, [known.group].into_iter()).is_some()
+            || may_mean_flux
+                && known.group.ends_with(".fluxcd.io")
+                && is_one_word_off(group, known.group)
+    };
     let meant = elsewhere().find(is_near);
     let meant = meant.or_else(|| elsewhere().find(|_| is_closed(object)))?;
     let message = format!("{missing}; it is in {}", meant.api_version());
     Some(Problem::new(object.node.get("apiVersion")?.at, message))
+}
+
+/// True if a group has one word more, one word less or one other word than `known`.
+fn is_one_word_off(group: &str, known: &str) -> bool {
+    let [group, known] = [group, known].map(|it| Vec::from_iter(it.split('.')));
+    let start = group.iter().zip(&known).take_while(|(a, b)| a == b).count();
+    let rests = group[start..].iter().rev().zip(known[start..].iter().rev());
+    let same = start + rests.take_while(|(a, b)| a == b).count();
+    group.len().max(known.len()) == same + 1
 }
 
 /// True if no other project defines kinds in the group of an object. The group of a custom resource has a dot.
