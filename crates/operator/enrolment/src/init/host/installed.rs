@@ -125,7 +125,6 @@ fn carry_over(draft: &mut Draft, options: &[Assignment], is_derived: bool) {
     let (mut lines, mut left) = (Vec::new(), Vec::new());
     for Assignment { path, value } in options {
         let is_in = |names: &[&str]| names.iter().any(|it| is_within(path, it));
-        let is_luks = is_within(path, "boot.initrd.luks.devices");
         let is_undisputed = options
             .iter()
             .all(|it| it.path != *path || it.value == *value);
@@ -143,7 +142,7 @@ fn carry_over(draft: &mut Draft, options: &[Assignment], is_derived: bool) {
                 lines.push(format!("{path} = {value};"));
             }
             _ if is_in(DISPENSABLE) || is_derived && is_in(DERIVED) => {}
-            _ if is_derived && is_luks && storage::is_derived_luks_option(path) => {}
+            _ if is_derived && storage::is_derived_luks_option(path, &written) => {}
             Value::List(items) if items.is_empty() => {}
             Value::List(_) if LISTS.contains(&path.as_str()) => {}
             Value::Scalar(value)

@@ -77,17 +77,21 @@ pub(super) fn add(draft: &mut Draft, facts: &Facts, scan: &str, options: &[Assig
     }
 }
 
-/// Returns whether a LUKS option is one that the running system reports, or that does not affect unlocking.
-pub(super) fn is_derived_luks_option(path: &str) -> bool {
-    let name = path.rsplit('.').next().unwrap_or_default();
-    [
+/// Returns whether an option belongs to a LUKS volume that is in the `written` module, and is either reported by the
+/// running system or does not affect unlocking. A volume that is below no mounted file system is not in the module.
+pub(super) fn is_derived_luks_option(path: &str, written: &str) -> bool {
+    const PREFIX: &str = "boot.initrd.luks.devices.";
+    const DERIVED: [&str; 5] = [
         "allowDiscards",
         "bypassWorkqueues",
         "device",
         "name",
         "preLVM",
-    ]
-    .contains(&name)
+    ];
+    let option = path.strip_prefix(PREFIX).and_then(|it| it.rsplit_once('.'));
+    option.is_some_and(|(volume, name)| {
+        DERIVED.contains(&name) && written.contains(&format!("{PREFIX}{} =", string(volume)))
+    })
 }
 
 fn has_password(entry: &FileSystem) -> bool {

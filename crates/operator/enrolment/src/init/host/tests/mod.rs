@@ -165,6 +165,13 @@ fn whatever_cannot_be_derived_is_a_to_do_that_fails_the_evaluation() {
             "crypted.keyFile, boot.initrd.network.ssh.enable",
         ),
         (
+            with_configuration(
+                LUKS,
+                &format!("{UNLOCKING} boot.initrd.luks.devices.ceph.device = \"/dev/sdb\";"),
+            ),
+            "boot.initrd.luks.devices.ceph.device",
+        ),
+        (
             with_configuration(LUKS, ""),
             "how the LUKS volume crypted is unlocked",
         ),
