@@ -87,8 +87,8 @@ pub fn pending<'a>(machines: impl IntoIterator<Item = &'a Machine>) -> Vec<Accep
 /// Gives a role to each machine that has none. This is meant for the first cluster: later, a role label could
 /// match a selector, and a cluster would take the machine unasked. `machines` are all Machines of the namespace.
 ///
-/// Unless control plane nodes were chosen already, they are the machines that are named like one, or else the
-/// first three. Of two machines only one is chosen, because two etcd members tolerate no more failures than one.
+/// The control plane nodes are the machines that are named like one. If there are none, and none were chosen
+/// already, they are the first three. Of two machines only one is chosen, because two etcd members tolerate no more failures than one.
 pub fn assign_roles(acceptances: &mut [Acceptance], machines: &[Machine]) {
     let is_named = |it: &Acceptance, prefixes: &[&str]| {
         let name = it.final_name();
@@ -113,7 +113,7 @@ pub fn assign_roles(acceptances: &mut [Acceptance], machines: &[Machine]) {
     open.sort_by_key(|it| (!is_named(it, &control_plane), is_worker(it)));
     let named = open.iter().filter(|it| is_named(it, &control_plane));
     let count = match named.count() {
-        _ if is_chosen => 0,
+        named if is_chosen => named,
         0 if open.iter().filter(|it| !is_worker(it)).count() >= 3 => 3,
         named => named.max(1),
     };
@@ -214,6 +214,10 @@ mod tests {
             ("1 2::control-plane 3", "w-01 cp-01* w-02"),
             ("+1:old 2 3 4", "w-01 w-02 w-03"),
             ("+1:w-01:worker 2", "cp-01*"),
+            (
+                "+1:cp-01:control-plane 2:cp-02 3:cp-03 4",
+                "cp-02* cp-03* w-01",
+            ),
             ("+1:cp-01:control-plane 1 2", "cp-01 w-01"),
         ] {
             let machines = Vec::from_iter(given.split(' ').map(machine));
