@@ -698,6 +698,13 @@ spec:
                     items:
                       type: string
                     type: array
+                  readyNodes:
+                    description: >-
+                      Number of Machines that are ready, or are being updated while their Node is
+                      Ready.
+                    format: int32
+                    nullable: true
+                    type: integer
                   total:
                     description: Desired number of Machines.
                     format: int32
@@ -728,6 +735,13 @@ spec:
                     items:
                       type: string
                     type: array
+                  readyNodes:
+                    description: >-
+                      Number of Machines that are ready, or are being updated while their Node is
+                      Ready.
+                    format: int32
+                    nullable: true
+                    type: integer
                   total:
                     description: Desired number of Machines.
                     format: int32
@@ -961,6 +975,13 @@ spec:
                 description: The rollout in progress, or the most recent one.
                 nullable: true
                 properties:
+                  changed:
+                    description: >-
+                      Number of nodes whose system the rollout changes. Absent until the revision is
+                      staged.
+                    format: int32
+                    nullable: true
+                    type: integer
                   current:
                     description: Machines whose update is in progress.
                     items:

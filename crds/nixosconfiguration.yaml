@@ -411,7 +411,9 @@ spec:
                     nullable: true
                     type: string
                   message:
-                    description: The last lines of the tool's output, with secrets redacted.
+                    description: |-
+                      The error, with secrets redacted. Its build log or journal lines are in the Secret
+                      `nico-log-UID`, and in the output of `nico status`.
                     nullable: true
                     type: string
                   outcome:
@@ -433,6 +435,14 @@ spec:
                     format: int64
                     nullable: true
                     type: integer
+                  seconds:
+                    additionalProperties:
+                      format: int64
+                      type: integer
+                    description: |-
+                      For each of the steps `Evaluate`, `Build`, `Copy` and `Activate`, the longest time in seconds
+                      that it took in a successful attempt for this commit.
+                    type: object
                   startedAt:
                     description: Time at which the attempt started.
                     format: date-time

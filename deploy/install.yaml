@@ -1073,6 +1073,13 @@ spec:
                     items:
                       type: string
                     type: array
+                  readyNodes:
+                    description: >-
+                      Number of Machines that are ready, or are being updated while their Node is
+                      Ready.
+                    format: int32
+                    nullable: true
+                    type: integer
                   total:
                     description: Desired number of Machines.
                     format: int32
@@ -1103,6 +1110,13 @@ spec:
                     items:
                       type: string
                     type: array
+                  readyNodes:
+                    description: >-
+                      Number of Machines that are ready, or are being updated while their Node is
+                      Ready.
+                    format: int32
+                    nullable: true
+                    type: integer
                   total:
                     description: Desired number of Machines.
                     format: int32
@@ -1336,6 +1350,13 @@ spec:
                 description: The rollout in progress, or the most recent one.
                 nullable: true
                 properties:
+                  changed:
+                    description: >-
+                      Number of nodes whose system the rollout changes. Absent until the revision is
+                      staged.
+                    format: int32
+                    nullable: true
+                    type: integer
                   current:
                     description: Machines whose update is in progress.
                     items:
@@ -2338,7 +2359,9 @@ spec:
                     nullable: true
                     type: string
                   message:
-                    description: The last lines of the tool's output, with secrets redacted.
+                    description: |-
+                      The error, with secrets redacted. Its build log or journal lines are in the Secret
+                      `nico-log-UID`, and in the output of `nico status`.
                     nullable: true
                     type: string
                   outcome:
@@ -2360,6 +2383,14 @@ spec:
                     format: int64
                     nullable: true
                     type: integer
+                  seconds:
+                    additionalProperties:
+                      format: int64
+                      type: integer
+                    description: |-
+                      For each of the steps `Evaluate`, `Build`, `Copy` and `Activate`, the longest time in seconds
+                      that it took in a successful attempt for this commit.
+                    type: object
                   startedAt:
                     description: Time at which the attempt started.
                     format: date-time

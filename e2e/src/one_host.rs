@@ -6,8 +6,10 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use k8s_openapi::api::core::v1::Secret;
+use kube::Api;
 use kube::runtime::wait::await_condition;
-use nico_api::NixosConfiguration;
+use nico_api::{NixosConfiguration, log};
 use nico_sandbox::host::{Host, Init};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -436,7 +438,7 @@ impl OneHost {
         .await
     }
 
-    /// Waits until `web` is not ready for this reason, and gives the message.
+    /// Waits until `web` is not ready for this reason, and returns the message with its log.
     ///
     /// # Errors
     /// When it does not become so.
@@ -446,7 +448,23 @@ impl OneHost {
                 ready(web).is_some_and(|it| it.reason == reason)
             })
             .await?;
-        Ok(ready(&web).map(|it| it.message).unwrap_or_default())
+        let message = ready(&web).map(|it| it.message).unwrap_or_default();
+        self.with_log(message).await
+    }
+
+    /// Appends the stored log to a message of `web`, if one belongs to it.
+    ///
+    /// # Errors
+    /// When the API server does not answer.
+    pub async fn with_log(&self, message: String) -> Result<String> {
+        let web = self.lab.configurations().get("web").await?;
+        let secrets = Api::<Secret>::default_namespaced(self.lab.client.clone());
+        let secret = secrets.get_opt(&log::secret_name(&web)).await?;
+        let stored = secret.as_ref().and_then(|it| log::read(it, &message));
+        Ok(match stored {
+            Some(stored) => format!("{message}:\n{stored}"),
+            None => message,
+        })
     }
 
     /// Waits until nothing of a guard is left on the host: no process, no file.

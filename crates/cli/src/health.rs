@@ -9,16 +9,16 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::{Args, ValueEnum};
 use k8s_openapi::jiff::Timestamp;
-use kube::api::ListParams;
-use kube::{Api, Client, Resource};
+use kube::{Client, Resource};
 use nico_api::GitSync;
+use nico_clusters::report::snapshot::{self, Snapshot};
+use nico_clusters::report::status;
 use nico_health::collect::{Scope, Wanted, collect, talos};
 use nico_health::diagnose::diagnose;
 use nico_health::facts::server::ServerFacts;
 use nico_health::issue::{Layer, Severity};
 use nico_health::report::{Report, changes, prometheus, redact, text};
 use nico_health::thresholds::Thresholds;
-use nico_runtime::server_status::ServerStatus;
 use nico_terminal::tree::Line;
 
 use crate::COULD_NOT_CHECK;
@@ -124,8 +124,10 @@ enum FailOn {
 struct Question {
     client: Client,
     api: String,
-    /// The NICO server that the API is, or that manages it.
-    server: Option<Client>,
+    /// The management cluster of the API, and the API's own KubernetesCluster in it.
+    management: Option<(Client, snapshot::Scope)>,
+    /// Whether the API is a NICO server.
+    is_server: bool,
     talosconfig: talos::Talosconfig,
     scope: Scope,
     layers: Vec<Layer>,
@@ -170,7 +172,8 @@ async fn answer(arguments: &Arguments) -> anyhow::Result<u8> {
         false => (arguments.layer.clone(), name),
     };
     let question = Question {
-        server: management.or(is_server.then(|| client.clone())),
+        management,
+        is_server,
         client,
         api,
         talosconfig,
@@ -226,8 +229,18 @@ impl Question {
         let mut world = collect(&self.client, &self.scope).await.world;
         let timeout = self.scope.timeout;
         world.talos = talos::collect(&self.talosconfig, &world, &self.layers, timeout).await;
-        if let Some(server) = &self.server {
-            let facts = tokio::time::timeout(timeout, server_facts(server)).await;
+        let own = (self.is_server || world.clusters.iter().next().is_some()).then(|| {
+            let namespace = self.scope.namespace.clone();
+            (
+                self.client.clone(),
+                snapshot::Scope {
+                    namespace,
+                    cluster: None,
+                },
+            )
+        });
+        if let Some((client, scope)) = self.management.as_ref().or(own.as_ref()) {
+            let facts = tokio::time::timeout(timeout, server_facts(client, scope)).await;
             world.server = facts.unwrap_or_else(|_| ServerFacts {
                 warnings: vec!["the NICO server does not respond; check its log".to_owned()],
                 ..ServerFacts::default()
@@ -249,16 +262,18 @@ async fn is_nico_server(client: &Client, timeout: Duration) -> bool {
     resources.any(|it| it.kind == GitSync::kind(&()))
 }
 
-async fn server_facts(client: &Client) -> ServerFacts {
-    let ServerStatus {
-        failure, warnings, ..
-    } = ServerStatus::fetch(client).await;
-    let syncs = Api::<GitSync>::all(client.clone());
-    let syncs = syncs.list(&ListParams::default()).await;
+/// Reads what `nico status` shows.
+async fn server_facts(client: &Client, scope: &snapshot::Scope) -> ServerFacts {
+    let report = status::report(&Snapshot::read(client, scope).await, Timestamp::now());
     ServerFacts {
-        failure,
-        warnings,
-        syncs: syncs.iter().flatten().map(GitSync::summary).collect(),
+        failure: report.server_failure,
+        warnings: report.server_warnings,
+        syncs: report.syncs,
+        clusters: report
+            .clusters
+            .into_iter()
+            .map(|it| it.explanation)
+            .collect(),
     }
 }
 

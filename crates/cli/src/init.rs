@@ -14,7 +14,7 @@ use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use nico_api::names::{GitUrl, MachineName};
 use nico_enrolment::init::{
-    self, Ask, DISKO, Distribution, EndpointChoice, NIXPKGS, NewMachine, Options, Outcome, Upgrade,
+    self, Ask, Distribution, EndpointChoice, NewMachine, Options, Outcome, Upgrade,
 };
 use nico_enrolment::preflight::{self, Finding, Source};
 use nico_enrolment::{Fleet, erasure};
@@ -187,10 +187,7 @@ fn upgrade(
 
 async fn create(arguments: Arguments) -> anyhow::Result<()> {
     let directory = std::path::absolute(&arguments.folder)?;
-    let input = |given: Option<String>, variable: &str, default: &str| {
-        let of_environment = || std::env::var(variable).ok().filter(|it| !it.is_empty());
-        given.or_else(of_environment).unwrap_or(default.to_owned())
-    };
+    let (nixpkgs, disko) = init::default_inputs();
     let is_interactive = io::stdin().is_terminal() && io::stdout().is_terminal();
     let options = Options {
         cluster: arguments.cluster,
@@ -203,8 +200,8 @@ async fn create(arguments: Arguments) -> anyhow::Result<()> {
             .or(arguments.no_endpoint.then_some(EndpointChoice::NONE)),
         ask: is_interactive.then_some(confirm::read_answer as Ask),
         authorized_keys: own_keys(),
-        nixpkgs: input(arguments.nixpkgs, "NICO_INIT_NIXPKGS", NIXPKGS),
-        disko: input(arguments.disko, "NICO_INIT_DISKO", DISKO),
+        nixpkgs: arguments.nixpkgs.unwrap_or(nixpkgs),
+        disko: arguments.disko.unwrap_or(disko),
     };
     let management = arguments.connection.open_for_changes().await?;
     let fleet = Fleet::open(management.client.clone(), &management.namespace, "nico-cli").await;

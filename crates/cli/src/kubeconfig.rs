@@ -44,9 +44,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
             return Ok(Screen::new().write(&kubeconfig::merge("", &published, &name, false)?)?);
         }
         Some(file) => file,
-        None => std::env::home_dir()
-            .context("cannot find the home directory; use --file")?
-            .join(".kube/config"),
+        None => default_file().context("cannot find the home directory; use --file")?,
     };
     let merge = || {
         let own = match fs::read_to_string(&file) {
@@ -62,4 +60,27 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     Ok(Screen::new().say(&format!(
         "Merged the kubeconfig. To use it:\n  kubectl --kubeconfig {file} --context {name} get nodes"
     ))?)
+}
+
+fn default_file() -> Option<PathBuf> {
+    Some(std::env::home_dir()?.join(".kube/config"))
+}
+
+/// Removes a deleted cluster from `~/.kube/config`, where its context would slow down or misdirect later commands.
+pub(crate) fn forget(published: &str) -> anyhow::Result<()> {
+    let own = default_file().and_then(|file| Some((fs::read_to_string(&file).ok()?, file)));
+    if let Some((own, file)) = own
+        && let Some((rest, contexts)) = kubeconfig::forget(&own, published)
+    {
+        let (contexts, shown) = (contexts.join(", "), file.display());
+        match write_private(&file, rest.as_bytes()) {
+            Ok(()) => {
+                Screen::new().say(&format!("Removed the context {contexts} from {shown}."))?;
+            }
+            Err(error) => Screen::remark(&format!(
+                "warning: cannot remove the context {contexts} from {shown}: {error}"
+            )),
+        }
+    }
+    Ok(())
 }

@@ -12,7 +12,8 @@ use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 use nico_api::KubernetesCluster;
 use nico_clusters::Settings;
-use nico_clusters::report::{plan_report, read, text};
+use nico_clusters::report::snapshot::{Scope, Snapshot};
+use nico_clusters::report::{plan_report, read, status, text};
 use nico_preview::report::Preview;
 use nico_preview::{Request, Target, render};
 use nico_terminal::tree::Line;
@@ -195,7 +196,13 @@ async fn show_plans(arguments: &Arguments) -> anyhow::Result<ExitCode> {
                 format!("cannot read the state of cluster {namespace}/{name} at {url}")
             })?
             .with_context(|| format!("KubernetesCluster {namespace}/{name} not found"))?;
+        let scope = Scope {
+            namespace: Some(namespace.clone()),
+            cluster: Some(name.clone()),
+        };
+        let mut status = status::report(&Snapshot::read(&client, &scope).await, now);
         plans.push(plan_report::PlanReport {
+            explanation: status.clusters.pop().map(|it| it.explanation),
             api: Some(url.clone()),
             ..plan_report::of(&observed, &settings.intervals, now)
         });

@@ -12,8 +12,9 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use clap::{Args, Subcommand};
 use k8s_openapi::api::core::v1::Namespace;
-use kube::api::{Patch, PatchParams};
+use kube::api::{ListParams, Patch, PatchParams};
 use kube::{Api, ResourceExt};
+use nico_api::KubernetesCluster;
 use nico_runtime::leader::Timing;
 use nico_runtime::shutdown::{self, SecondSignal};
 use nico_server::login::Role;
@@ -228,12 +229,21 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         false => server.login_link().await?,
     };
     let fingerprint = is_self_signed.then(|| server.fingerprint());
+    let clusters = Api::<KubernetesCluster>::all(server.client());
+    let clusters = clusters
+        .list_metadata(&ListParams::default().limit(1))
+        .await?;
+    let start = match (is_held, clusters.items.is_empty(), has_netboot) {
+        (true, ..) => Start::Restored,
+        (false, false, _) => Start::WithClusters,
+        (false, true, true) => Start::WithNetboot,
+        (false, true, false) => Start::Empty,
+    };
     Screen::new().say(&greeting(
         &link,
         fingerprint.as_deref(),
         other_directory.as_deref(),
-        is_held,
-        has_netboot,
+        start,
     ))?;
     // While this API is silent, nobody else can take the Lease either: a slow disk must not cut off an installation.
     let ended = operator
@@ -283,27 +293,36 @@ async fn prepare_namespace(server: &Server, namespace: &str) -> anyhow::Result<b
     Ok(!held.is_empty())
 }
 
+/// The situation in which the server starts, which decides the next steps.
+#[derive(Clone, Copy)]
+enum Start {
+    Restored,
+    WithClusters,
+    WithNetboot,
+    Empty,
+}
+
 fn greeting(
     link: &str,
     fingerprint: Option<&str>,
     other_directory: Option<&Path>,
-    is_held: bool,
-    has_netboot: bool,
+    start: Start,
 ) -> String {
     let warning = fingerprint.map(|it| {
         format!("The certificate is self-signed, so your browser will show a warning. SHA-256 fingerprint:\n  {it}\n")
     });
-    let steps = match is_held {
-        true => {
+    let steps = match start {
+        Start::Restored => {
             "nico status          # the operator is paused after a restore and changes nothing
   nico server resume   # once the old server is shut down"
         }
-        false if has_netboot => {
+        Start::WithClusters => "nico status",
+        Start::WithNetboot => {
             "nico machines invite   # then boot the machines from the network
   nico machines accept --all
   nico init clusters --repository URL"
         }
-        false => {
+        Start::Empty => {
             "nico machines add ADDRESS...
   nico machines accept --all
   nico init clusters --repository URL"

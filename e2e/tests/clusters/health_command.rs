@@ -122,7 +122,7 @@ async fn a_rollout_a_bad_commit_and_a_machine_that_is_off_are_told_in_plain_word
         let told: Vec<&Value> = told.flatten().collect();
         let is_rollout = |one: &&Value| {
             let message = one["message"].as_str().unwrap_or_default();
-            one["object"]["name"] == "solo" && message.starts_with("rollout in progress")
+            one["object"]["name"] == "solo" && message.contains(&commit[..7])
         };
         ensure!(told.iter().any(is_rollout), "{told:#?}");
         let is_quiet = |report: &Value| report["status"] == "healthy";

@@ -66,7 +66,7 @@ async fn rolled_back(one: &OneHost, commit: &str) -> Result<String> {
         );
     }
     let attempt = status.last_attempt.context("an attempt")?;
-    attempt.message.context("a message")
+    one.with_log(attempt.message.context("a message")?).await
 }
 
 #[tokio::test(flavor = "multi_thread")]

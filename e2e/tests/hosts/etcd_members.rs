@@ -54,7 +54,8 @@ async fn failed(one: &OneHost, commit: &str, attempts: i64) -> Result<String> {
         })
         .await?;
     let attempt = web.status.and_then(|status| status.last_attempt);
-    Ok(attempt.and_then(|it| it.message).unwrap_or_default())
+    one.with_log(attempt.and_then(|it| it.message).unwrap_or_default())
+        .await
 }
 
 #[tokio::test(flavor = "multi_thread")]

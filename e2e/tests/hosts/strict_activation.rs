@@ -73,6 +73,8 @@ async fn a_unit_that_failed_before_undoes_no_change_and_is_named() -> Result<()>
         ensure!(message.contains("still failing: data.service"), "{message}");
         // The failed unit has replaced the exit code of the script.
         ensure!(message.contains("activation script failed"), "{message}");
+        ensure!(!message.contains("the key server is away"), "{message}");
+        let message = one.with_log(message).await?;
         ensure!(message.contains("the key server is away"), "{message}");
     }
     let events = events(&one).await?;
@@ -309,7 +311,7 @@ async fn what_a_running_system_refuses_comes_with_the_next_reboot() -> Result<()
             status.running_system_path.as_ref() == Some(&before),
             "{status:?}"
         );
-        let message = message(&status, "Ready");
+        let message = one.with_log(message(&status, "Ready")).await?;
         ensure!(message.contains(words), "{message}");
         ensure!(current(&one)? == before);
         one.no_guard_is_left().await?;

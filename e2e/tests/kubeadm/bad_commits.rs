@@ -146,7 +146,7 @@ const BAD: &[(Commit, &str)] = &[
             ("node.nix", "ctr oci spec |"),
             r#" sed 's|"mounts":|"hooks":{"prestart":[{"path":"/opt/gpu-hook"}]},&|' |"#,
         ),
-        "w-01 failed at PodStart: it cannot start the Pod default/web-",
+        "w-01, which was rolled back: it cannot start the Pod default/web-",
     ),
     (
         commit(
@@ -394,12 +394,9 @@ async fn stops(lab: &Lab, commit: &str, good: &[String], cause: &str) -> Result<
         .output()
         .await?;
     let output = String::from_utf8(output.stdout)?;
-    let mut lines = output
-        .lines()
-        .skip_while(|it| !it.starts_with("default/home"));
-    let first = lines
-        .nth(1)
-        .with_context(|| format!("nico status prints: {output}"))?;
+    let mut lines = output.lines();
+    let first = lines.find(|it| it.starts_with("● home: commit"));
+    let first = first.with_context(|| format!("nico status prints: {output}"))?;
     ensure!(first.contains(cause), "another cause: {first}");
     ensure!(systems(lab)? == good, "a node has kept the commit: {first}");
     Ok(first.to_owned())

@@ -123,6 +123,21 @@ impl Browser {
         self.evaluate(&format!("{element}.click()")).map(drop)
     }
 
+    /// Submits the form of a button, and returns the answer instead of saving it.
+    pub(crate) async fn download(&self, selector: &str) -> Result<Vec<u8>> {
+        self.evaluate(&format!(
+            "(button => {{
+               const body = new URLSearchParams(new FormData(button.form, button));
+               fetch(button.form.getAttribute('action'), {{ method: 'POST', body }})
+                 .then(it => it.arrayBuffer())
+                 .then(it => window.downloaded = Array.from(new Uint8Array(it)));
+             }})(document.querySelector({}))",
+            json!(selector)
+        ))?;
+        self.holds("!!window.downloaded").await?;
+        Ok(serde_json::from_value(self.evaluate("window.downloaded")?)?)
+    }
+
     /// Waits for an input, and replaces its text by pressing keys.
     pub(crate) async fn fill(&self, name: &str, keys: &str) -> Result<()> {
         let input = format!("document.querySelector('input[name={name}]')");
@@ -176,6 +191,20 @@ impl Browser {
             &json!({"cmd": "Emulation.setEmulatedMedia", "params": media}),
         )
         .map(drop)
+    }
+
+    /// Like [`photograph`](Self::photograph), with a screen that is as high as the page.
+    pub(crate) fn photograph_page(&self, name: &str) -> Result<()> {
+        let resize = |height: Value| {
+            let screen = json!({"width": self.evaluate("innerWidth")?, "height": height, "deviceScaleFactor": 1, "mobile": false});
+            self.post(
+                "goog/cdp/execute",
+                &json!({"cmd": "Emulation.setDeviceMetricsOverride", "params": screen}),
+            )
+        };
+        resize(self.evaluate("document.documentElement.scrollHeight")?)?;
+        self.photograph(name)?;
+        resize(json!(720)).map(drop)
     }
 
     /// Writes a picture for the documentation into `target/tmp`.

@@ -15,7 +15,7 @@ use crate::browser::{self, Browser, ENTER};
 use crate::laptop::Laptop;
 
 /// `kubectl` for the NICO server of the tutorial's workstation.
-const KUBECTL: &str = "kubectl --kubeconfig $NICO_DATA/admin.kubeconfig";
+pub(crate) const KUBECTL: &str = "kubectl --kubeconfig $NICO_DATA/admin.kubeconfig";
 
 pub(crate) fn shell(laptop: &Laptop, script: &str) -> Result<String> {
     output(&mut laptop.shell(script)?)

@@ -9,6 +9,7 @@ mod contexts;
 mod daily_commands;
 mod encryption;
 mod enrolment;
+mod failures;
 mod first_cluster;
 mod full_disk;
 mod git_sync;

@@ -222,6 +222,30 @@ async fn six_commands_create_a_cluster_and_pushes_change_and_extend_it() -> Resu
     }
     let is_gone = async || Ok(clusters.get_opt("home").await?.is_none().then_some(()));
     eventually("the cluster is deleted", is_gone).await?;
+    eventually("every machine is available", async || {
+        let machines = laptop.nico("machines")?;
+        Ok((machines.matches(" Available ").count() == 7).then_some(()))
+    })
+    .await?;
+    for host in laptop.sandbox()?.hosts() {
+        let left = host
+            .run("find /var/lib/rancher /etc/rancher /var/lib/kubelet -type f")?
+            .stdout;
+        ensure!(
+            left.is_empty(),
+            "{}: {}",
+            host.name(),
+            String::from_utf8_lossy(&left)
+        );
+    }
+    // The context of the deleted cluster is gone, so no command tries it first.
+    let status = shell(&laptop, "nico status 2>&1")?;
+    ensure!(
+        !status.contains("cannot check the current context"),
+        "{status}"
+    );
+    browser.open("")?;
+    browser.shows("The repository has no cluster now").await?;
     running.stop().await
 }
 

@@ -6,9 +6,9 @@ use anyhow::{Context, Result, ensure};
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{ListParams, Patch, PatchParams, PostParams};
-use kube::{Api, ResourceExt};
-use nico_api::{KubernetesCluster, Machine, labels};
-use nico_e2e::{eventually, output, say, skipped_without};
+use kube::{Api, Client, Resource, ResourceExt};
+use nico_api::{KubernetesCluster, Machine, NixosConfiguration, labels};
+use nico_e2e::{Process, eventually, output, say, skipped_without};
 use serde_json::{Value, json};
 
 use crate::browser::{self, Browser, CURL, ENTER, TAB};
@@ -158,9 +158,7 @@ async fn a_link_is_good_once_and_a_change_needs_an_administrator_and_a_form_of_t
     .await?;
 
     let sessions = ask("admin", &access, None, 200)?;
-    let guest = sessions
-        .split("<tr")
-        .find(|it| it.contains("<td>view</td>"));
+    let guest = sessions.split("<tr").find(|it| it.contains(">view</td>"));
     let id = &guest
         .and_then(|it| it.split("end?name=").nth(1))
         .context("a session")?[..8];
@@ -190,6 +188,121 @@ async fn a_link_is_good_once_and_a_change_needs_an_administrator_and_a_form_of_t
     ask("late", &late, Some(""), 401).map(drop)
 }
 
+/// Lets another operator lead, so that nobody probes the machines or changes their status.
+async fn stop_operator(laptop: &Laptop, server: &Process) -> Result<()> {
+    server.says("leading").await?;
+    laptop.apply(&json!({
+        "apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "nico-operator"},
+        "spec": {"holderIdentity": "test", "leaseDurationSeconds": 3600, "renewTime": "2100-01-01T00:00:00.000000Z"},
+    }))?;
+    server.says("lost the Lease").await.map(drop)
+}
+
+/// Loads a view several times. Returns its size in bytes, and the sorted times to its first paint in milliseconds.
+async fn load(browser: &Browser, path: &str) -> Result<(u64, Vec<u64>)> {
+    let mut paints = vec![];
+    for _ in 0..5 {
+        browser.open(path)?;
+        browser
+            .holds("performance.getEntriesByType('paint').length > 1")
+            .await?;
+        let painted = browser.evaluate(
+            "Math.round(performance.getEntriesByName('first-contentful-paint')[0].startTime)",
+        )?;
+        paints.push(painted.as_u64().context("a time")?);
+    }
+    paints.sort_unstable();
+    let bytes = browser.evaluate(
+        "performance.getEntries().reduce((sum, it) => sum + (it.decodedBodySize ?? 0), 0)",
+    )?;
+    Ok((bytes.as_u64().context("a size")?, paints))
+}
+
+/// Creates the cluster `home` in the middle of a rollout to these workers.
+async fn create_rollout(client: &Client, names: &[String]) -> Result<()> {
+    let (old, new, parameters) = ("a".repeat(40), "b".repeat(40), PatchParams::default());
+    let clusters: Api<KubernetesCluster> = Api::default_namespaced(client.clone());
+    let (control_plane, workers) = names.split_at(3);
+    let spec = json!({"gitRepo": "file:///none", "controlPlane": {"machines": control_plane}, "dataPlane": {"machines": workers}});
+    let cluster = serde_json::from_value(json!({"metadata": {"name": "home"}, "spec": spec}))?;
+    let owner = clusters
+        .create(&PostParams::default(), &cluster)
+        .await?
+        .controller_owner_ref(&());
+    let plane = |names: &[String]| json!({"ready": names.len(), "total": names.len(), "updated": 0, "readyMachines": names});
+    let condition = |kind: &str, status: &str, reason: &str| json!({"type": kind, "status": status, "reason": reason, "message": "", "lastTransitionTime": Timestamp::now()});
+    let status = json!({
+        "observedGeneration": 1, "phase": "Ready", "controlPlane": plane(control_plane), "dataPlane": plane(workers),
+        "selectedControlPlaneMachines": control_plane, "selectedDataPlaneMachines": workers,
+        "revision": {"commit": old, "shortCommit": "aaaaaaa", "configurationHash": ""},
+        "rollout": {"targetCommit": new, "targetHash": "", "updated": 600, "total": names.len()},
+        "conditions": [condition("RollingOut", "True", "Updating")],
+    });
+    clusters
+        .patch_status(
+            "home",
+            &parameters,
+            &Patch::Merge(json!({"status": status})),
+        )
+        .await?;
+    let configurations: Api<NixosConfiguration> = Api::default_namespaced(client.clone());
+    for (index, name) in names.iter().enumerate() {
+        let is_done = (3..603).contains(&index);
+        let metadata =
+            json!({"name": name, "labels": {labels::CLUSTER: "home"}, "ownerReferences": [owner]});
+        let spec =
+            json!({"flake": "#a", "ref": new, "machineRef": {"name": name}, "hold": !is_done});
+        let configuration = serde_json::from_value(json!({"metadata": metadata, "spec": spec}))?;
+        configurations
+            .create(&PostParams::default(), &configuration)
+            .await?;
+        let (commit, ready) = match is_done {
+            true => (&new, condition("Ready", "True", "Applied")),
+            false => (&old, condition("Ready", "False", "Staged")),
+        };
+        let status = json!({"status": {"observedGeneration": 1, "appliedCommit": commit, "conditions": [ready]}});
+        configurations
+            .patch_status(name, &parameters, &Patch::Merge(status))
+            .await?;
+    }
+    Ok(())
+}
+
+/// Prints the times to the first paint for docs/develop/benchmarks.md, and does not judge them.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn no_view_of_1000_machines_exceeds_150_kb() -> Result<()> {
+    if skipped_without(browser::PROGRAMS) {
+        return Ok(());
+    }
+    let laptop = Laptop::with_hosts(&[])?;
+    let (server, link) = laptop.serve().await?;
+    stop_operator(&laptop, &server).await?;
+    let client = laptop.client().await?;
+    let machines = Api::default_namespaced(client.clone());
+    let names = Vec::from_iter((1..=1000).map(|number| format!("node-{number:04}")));
+    for name in &names {
+        create(&machines, name, false).await?;
+    }
+    create_rollout(&client, &names).await?;
+    let browser = Browser::log_in(laptop.sandbox()?, &link, true).await?;
+    browser.shows("1000 of 1000").await?;
+    browser.photograph_page("1000")?;
+    for path in [
+        "",
+        "machines",
+        "clusters/default/home",
+        "machines/default/node-0700",
+    ] {
+        let (bytes, paints) = load(&browser, path).await?;
+        say(&format!(
+            "/ui/{path}: {bytes} bytes, first paint after {paints:?} ms"
+        ));
+        ensure!(bytes <= 150_000, "/ui/{path} has {bytes} bytes");
+    }
+    Ok(())
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_page_with_200_machines_is_small_and_live_and_shows_text_as_text() -> Result<()> {
     if skipped_without(browser::PROGRAMS) {
@@ -197,39 +310,15 @@ async fn a_page_with_200_machines_is_small_and_live_and_shows_text_as_text() -> 
     }
     let laptop = Laptop::with_hosts(&[])?;
     let (server, link) = laptop.serve().await?;
-    server.says("leading").await?;
-    // Another operator leads, so that nobody probes these machines.
-    laptop.apply(&json!({
-    "apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "nico-operator"},
-    "spec": {"holderIdentity": "test", "leaseDurationSeconds": 3600, "renewTime": "2100-01-01T00:00:00.000000Z"},
-}))?;
-    server.says("lost the Lease").await?;
+    stop_operator(&laptop, &server).await?;
     let machines = Api::default_namespaced(laptop.client().await?);
     for number in 1..=200 {
         create(&machines, &format!("node-{number:03}"), number == 200).await?;
     }
     let browser = Browser::log_in(laptop.sandbox()?, &link, true).await?;
     browser.shows("199 of 200").await?;
-    // At the first ones, Chromium itself is still starting.
-    let mut paints = vec![];
-    for _ in 0..5 {
-        browser.open("machines")?;
-        browser
-            .holds("performance.getEntriesByType('paint').length > 1")
-            .await?;
-        let painted = browser
-            .evaluate("performance.getEntriesByName('first-contentful-paint')[0].startTime")?;
-        paints.push(painted.as_f64().context("a time")?);
-    }
-    let bytes = browser.evaluate(
-        "performance.getEntries().reduce((sum, it) => sum + (it.decodedBodySize ?? 0), 0)",
-    )?;
-    ensure!(
-        bytes
-            .as_u64()
-            .is_some_and(|bytes| (10_000..100_000).contains(&bytes)),
-        "{bytes}"
-    );
+    let (bytes, paints) = load(&browser, "machines").await?;
+    ensure!((10_000..100_000).contains(&bytes), "{bytes}");
     browser.photograph("machines")?;
     browser.emulate(360, "dark")?;
     browser

@@ -13,7 +13,10 @@ use crate::browser::{self, Browser, ENTER};
 use crate::first_cluster::{poll_every_second, rolled_out, shell};
 use crate::laptop::Laptop;
 
-const CLUSTER: &str = "clusters/default/home";
+pub(crate) const CLUSTER: &str = "clusters/default/home";
+const PASSWORD: &str = "correct horse";
+/// SHA-512 crypt of [`PASSWORD`].
+const HASH: &str = "$6$nicotest$gknt27zUiauSUJeDPV/XnAo2klzObXXKRoQhyqvLmqNxmCB7LRRONB9bu1wWxi5zBcDDmIBxzte7Mb4hEXXBn/";
 const SUBJECT: &str = "Set the <b>time zone</b>";
 
 #[tokio::test(flavor = "multi_thread")]
@@ -23,6 +26,7 @@ async fn the_web_ui_follows_a_first_run_a_rollout_a_failure_and_a_rollback() -> 
         return Ok(());
     }
     let laptop = Laptop::for_tutorial(&[("cp", 11), ("spare", 21)])?;
+    set_password(&laptop, "cp")?;
     let (_server, link) = laptop.serve().await?;
     let browser = Browser::log_in(laptop.sandbox()?, &link, true).await?;
     first_run(&laptop, &browser).await?;
@@ -31,11 +35,10 @@ async fn the_web_ui_follows_a_first_run_a_rollout_a_failure_and_a_rollback() -> 
     browser.click("[value=pause]").await?;
     browser.shows("Resume").await?;
     push(&laptop, r#"time.timeZone = "Europe/Berlin";"#, SUBJECT)?;
-    for words in [SUBJECT, "Rolling out", "0 / 1", "Paused: no further update"] {
+    for words in [SUBJECT, "Rollout paused", "0 / 1", "The cluster is paused"] {
         browser.shows(words).await?;
     }
-    browser.click("[value=compare]").await?;
-    browser.shows("1 machine to change").await?;
+    browser.shows("The commit changes 1 machine").await?;
     browser.click("[value=resume]").await?;
     rolled_out(&laptop).await?;
     browser.shows("Current revision").await?;
@@ -58,7 +61,7 @@ async fn the_web_ui_follows_a_first_run_a_rollout_a_failure_and_a_rollback() -> 
         "environment.systemPackages = [ typo ];",
         "Make a typo",
     )?;
-    let unchanged = format!("still running {}, and 1 of 1 nodes are ready", good.trim());
+    let unchanged = format!("still runs {}, and 1 of 1 nodes are ready", good.trim());
     for words in [
         "undefined variable 'typo'",
         "modules/base.nix:",
@@ -84,7 +87,7 @@ async fn the_web_ui_follows_a_first_run_a_rollout_a_failure_and_a_rollback() -> 
     browser.fill("confirm", &format!("hom{ENTER}")).await?;
     browser.shows("type home to confirm").await?;
     browser.fill("confirm", &format!("home{ENTER}")).await?;
-    browser.shows(&format!("Pinned to {}", good.trim())).await?;
+    browser.shows(&format!("pinned to {}", good.trim())).await?;
     browser.shows("Current revision").await?;
     browser.click("a[href$='/end-rollback']").await?;
     browser.fill("confirm", &format!("home{ENTER}")).await?;
@@ -99,29 +102,74 @@ async fn first_run(laptop: &Laptop, browser: &Browser) -> Result<()> {
         .fill("address", &format!("{}{ENTER}", host.address()))
         .await?;
     browser.shows("does not accept NICO's SSH key").await?;
-    authorize(laptop, "cp")?;
     // The form still has the address.
-    browser.click("[value=add]").await?;
+    browser.fill("password", &format!("wrong{ENTER}")).await?;
+    browser
+        .shows("does not accept this password for root")
+        .await?;
+    browser.photograph("add")?;
+    browser
+        .fill("password", &format!("{PASSWORD}{ENTER}"))
+        .await?;
     browser.click("[value=accept-all]").await?;
     browser.shows("adopted in place").await?;
-    laptop.nico(&format!(
-        "init clusters --repository {REPOSITORY} --deploy-key"
-    ))?;
-    browser.shows("git -C clusters push").await?;
+    create_repository(laptop, browser).await?;
     poll_every_second(laptop)?;
     shell(
         laptop,
         "cd clusters && echo '  rollout: {minHealthyTime: 0s}' >>manifests/cluster.yaml
-         git commit -qam 'Create the cluster' && git push -q",
+         git commit -qam 'Create the cluster' && git push -q --set-upstream origin HEAD",
     )?;
+    browser.shows("The server has a repository now").await?;
+    browser.open("")?;
     browser.click("article h3 a").await?;
     browser.shows("Creating the cluster").await?;
     rolled_out(laptop).await?;
     browser.shows("Create the cluster").await
 }
 
+async fn create_repository(laptop: &Laptop, browser: &Browser) -> Result<()> {
+    browser.click("a[href='/ui/repository']").await?;
+    browser.fill("url", REPOSITORY).await?;
+    browser
+        .fill("virtual-ip", &format!("10.0.0.11{ENTER}"))
+        .await?;
+    browser.shows("The repository was not created").await?;
+    browser.photograph_page("repository-refused")?;
+    // The form still has the URL.
+    browser.evaluate("document.querySelector('[name=virtual-ip]').value = ''")?;
+    browser.click("[value=create]").await?;
+    browser.shows("No disk will be erased").await?;
+    browser
+        .holds("document.querySelector('#deploy-key').innerText.startsWith('ssh-ed25519 ')")
+        .await?;
+    browser.photograph_page("repository")?;
+    let archive = browser.download("[value=download]").await?;
+    fs::write(laptop.path("clusters.tar"), archive)?;
+    shell(laptop, "tar xf clusters.tar").map(drop)
+}
+
+/// Lets root log in with [`PASSWORD`], as on an installer after `passwd`.
+fn set_password(laptop: &Laptop, host: &str) -> Result<()> {
+    let host = laptop.sandbox()?.host(host).context("no such host")?;
+    for (file, old, new) in [
+        ("etc/shadow", "root:*:", &*format!("root:{HASH}:")),
+        (
+            "etc/ssh/sshd_config",
+            "PermitRootLogin prohibit-password\nPasswordAuthentication no",
+            "PermitRootLogin yes",
+        ),
+    ] {
+        let file = host.disk().join(file);
+        fs::write(&file, fs::read_to_string(&file)?.replace(old, new))?;
+    }
+    let restarted = host.run("systemctl restart sshd")?;
+    ensure!(restarted.status.success(), "{restarted:?}");
+    Ok(())
+}
+
 /// Pushes one more line in the module that all machines share.
-fn push(laptop: &Laptop, line: &str, subject: &str) -> Result<()> {
+pub(crate) fn push(laptop: &Laptop, line: &str, subject: &str) -> Result<()> {
     let module = laptop.path("clusters/modules/base.nix");
     let mut text = fs::read_to_string(&module)?;
     text.insert_str(text.rfind('}').context("no module")?, &format!("{line}\n"));
@@ -145,10 +193,13 @@ async fn the_machine_is_read_and_protected(laptop: &Laptop, browser: &Browser) -
         laptop.sandbox()?.hosts()[0].run("echo '<i>login</i> with correct-horse' | systemd-cat")?;
     ensure!(logged.status.success(), "{logged:?}");
     browser.shows("<i>login</i> with [redacted]").await?;
+    browser.open("machines/default/cp/build")?;
+    browser.shows("building '/nix/store/").await?;
+    browser.photograph("build-log")?;
     browser.open("machines/default/cp/generations")?;
     browser.shows("Running").await?;
     browser.open("machines/default/cp/remove")?;
-    browser.shows("it is still in Git").await?;
+    browser.shows("cp is still in Git").await?;
 
     authorize(laptop, "spare")?;
     laptop.nico("machines add 10.0.0.21")?;

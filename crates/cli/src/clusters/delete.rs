@@ -17,7 +17,7 @@ use crate::output::Screen;
 ///
 /// The machines of a cluster get their reset configuration, which deletes all Kubernetes data, and are then free
 /// for another cluster. The command says what will happen and asks first. An adopted cluster is not reset, but released
-/// as with `nico release`.
+/// as with `nico release`. The context of a deleted cluster is removed from `~/.kube/config`.
 ///
 /// An object that the NICO server syncs must be removed from Git first. This command then confirms the removal.
 #[derive(Args)]
@@ -87,13 +87,15 @@ async fn cluster(arguments: &Arguments, name: &str) -> anyhow::Result<()> {
         let api = management.api::<KubernetesCluster>();
         edits::annotate(&api, name, labels::SKIP_BACKUP, "true").await?;
     }
+    let published = nico_enrolment::kubeconfig::fetch(&management.client, &cluster).await;
     delete(
         &management,
         &cluster,
         arguments.wait,
         &format!("nico status {name}"),
     )
-    .await
+    .await?;
+    published.map_or(Ok(()), |it| crate::kubeconfig::forget(&it))
 }
 
 async fn configuration(arguments: &Arguments, name: &str) -> anyhow::Result<()> {

@@ -84,7 +84,11 @@ pub(super) async fn choose(api: &Api) -> anyhow::Result<Choice> {
     choice.fallback = Some(match config {
         // A data directory may be left from an experiment, and the context may only be slow.
         config if !is_running => return probe(config?, TIMEOUT).await,
-        Ok(config) if local::manages(&choice.management.client, &config).await => {
+        Ok(config)
+            if local::cluster_behind(&choice.management.client, &config)
+                .await
+                .is_some() =>
+        {
             Fallback::OtherApi(config.cluster_url.to_string())
         }
         config if is_variable_set() => {

@@ -2,8 +2,10 @@
 
 use anyhow::Context;
 use clap::Args;
-use kube::Client;
 use kube::config::Kubeconfig;
+use kube::{Client, ResourceExt};
+use nico_api::KubernetesCluster;
+use nico_clusters::report::snapshot::Scope;
 
 use super::{Connection, Management, client, local};
 
@@ -24,8 +26,8 @@ pub(crate) struct Examined {
     pub(crate) name: String,
     /// The only namespace to examine.
     pub(crate) namespace: Option<String>,
-    /// Its management cluster, if it is known to be a workload cluster.
-    pub(crate) management: Option<Client>,
+    /// Its management cluster and its KubernetesCluster there, if it is known to be a workload cluster.
+    pub(crate) management: Option<(Client, Scope)>,
 }
 
 impl Everywhere {
@@ -54,7 +56,7 @@ impl Everywhere {
                 name: format!("{} (workload cluster {name})", config.cluster_url),
                 client: client(config)?,
                 namespace: None,
-                management: Some(management.client),
+                management: Some((management.client, scope_of(&cluster))),
             });
         }
         let Ok(config) = api.config().await else {
@@ -71,9 +73,9 @@ impl Everywhere {
             && let Ok(Some(server)) = local::LocalServer::find().await
             && let Ok(server) = client(server.config)
         {
-            let manages = local::manages(&server, &config);
+            let manages = local::cluster_behind(&server, &config);
             let manages = tokio::time::timeout(std::time::Duration::from_secs(3), manages).await;
-            management = (manages == Ok(true)).then_some(server);
+            management = manages.ok().flatten().map(|it| (server, scope_of(&it)));
         }
         let context = api.context.clone();
         let context = context.or_else(|| api.kubeconfig().ok()?.current_context);
@@ -84,5 +86,12 @@ impl Everywhere {
             namespace,
             management,
         })
+    }
+}
+
+fn scope_of(cluster: &KubernetesCluster) -> Scope {
+    Scope {
+        namespace: cluster.namespace(),
+        cluster: Some(cluster.name_any()),
     }
 }

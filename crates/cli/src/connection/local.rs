@@ -57,8 +57,8 @@ impl LocalServer {
     }
 }
 
-/// Whether `config` refers to one of the workload clusters of the management cluster behind `client`.
-pub(super) async fn manages(client: &Client, config: &Config) -> bool {
+/// Returns the workload cluster that `config` refers to, if the management cluster behind `client` has it.
+pub(super) async fn cluster_behind(client: &Client, config: &Config) -> Option<KubernetesCluster> {
     let clusters = Api::<KubernetesCluster>::all(client.clone());
     let clusters = clusters.list(&kube::api::ListParams::default()).await;
     for cluster in clusters.iter().flatten() {
@@ -67,10 +67,10 @@ pub(super) async fn manages(client: &Client, config: &Config) -> bool {
             && let Ok(published) = config_of(kubeconfig).await
             && has_same_ca(&published, config)
         {
-            return true;
+            return Some(cluster.clone());
         }
     }
-    false
+    None
 }
 
 pub(super) async fn config_of(kubeconfig: Kubeconfig) -> anyhow::Result<Config> {

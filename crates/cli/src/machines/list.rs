@@ -5,7 +5,8 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::Args;
 use jiff::Timestamp;
-use nico_clusters::report::inventory::{self, Inventory};
+use nico_api::explanation::Explanation;
+use nico_clusters::report::inventory::{self, Entry, Inventory};
 use nico_clusters::report::snapshot::{Scope, Snapshot};
 use nico_clusters::report::{changes, text};
 use nico_terminal::tree::Line;
@@ -45,6 +46,8 @@ struct Table {
     inventory: Inventory,
     #[serde(skip)]
     with_namespaces: bool,
+    #[serde(skip)]
+    is_ready: bool,
 }
 
 pub(super) async fn run(list: &List) -> anyhow::Result<ExitCode> {
@@ -73,33 +76,44 @@ pub(super) async fn run(list: &List) -> anyhow::Result<ExitCode> {
     list.output
         .format
         .print(&table, |width| table.lines(width))?;
-    Ok(
-        match table.inventory.machines.iter().all(|machine| machine.ready) {
-            true => ExitCode::SUCCESS,
-            false => ExitCode::from(NOT_THERE_YET),
-        },
-    )
+    Ok(match table.is_ready {
+        true => ExitCode::SUCCESS,
+        false => ExitCode::from(NOT_THERE_YET),
+    })
 }
 
 impl List {
     fn table(&self, management: &Management, snapshot: &Snapshot, now: Timestamp) -> Table {
         let mut inventory = inventory::report(snapshot, &status::report(management, snapshot, now));
         let machines = &mut inventory.machines;
-        machines.retain(|it| !self.not_ready || !it.ready);
+        // A machine on which a commit cannot be staged serves, but does not run what it should.
+        let is_ready = |it: &Entry| it.ready && !it.is_explained;
+        machines.retain(|it| !self.not_ready || !is_ready(it));
         machines.retain(|it| !self.pending || it.pending);
         machines.retain(|it| self.cluster.is_none() || self.cluster == it.cluster);
+        let is_listed = |it: &Explanation| {
+            machines.iter().any(|entry| {
+                entry.namespace == it.namespace && entry.cluster.as_ref() == Some(&it.cluster)
+            })
+        };
+        inventory.clusters.retain(is_listed);
+        let is_ready = machines.iter().all(is_ready);
         if self.output.format == Format::Wide {
             for machine in machines.iter_mut().filter(|it| !it.labels.is_empty()) {
                 let labels = machine
                     .labels
                     .iter()
                     .map(|(name, value)| format!("{name}={value}"));
+                if std::mem::take(&mut machine.is_explained) {
+                    machine.reasons.clear();
+                }
                 machine.reasons.push(Vec::from_iter(labels).join(","));
             }
         }
         Table {
             inventory,
             with_namespaces: self.all_namespaces,
+            is_ready,
         }
     }
 }
@@ -114,13 +128,10 @@ impl Followed for Table {
     }
 
     fn is_same(&self, other: &Self) -> bool {
-        let (one, other) = (&self.inventory, &other.inventory);
-        (&one.machines, &one.unread, &one.operator, &one.netboot)
-            == (
-                &other.machines,
-                &other.unread,
-                &other.operator,
-                &other.netboot,
-            )
+        let other = Inventory {
+            observed_at: self.inventory.observed_at.clone(),
+            ..other.inventory.clone()
+        };
+        self.inventory == other
     }
 }

@@ -25,7 +25,7 @@ pub const PREVIOUS_SPEC: &str = "nico.homystack.com/previous-spec";
 pub const CHANGING_SINCE: &str = "nico.homystack.com/changing-since";
 
 /// Annotation on a NixosConfiguration: the rollout that failed on this machine, with the failed
-/// step and its message, as JSON. Removed by the next rollout.
+/// step and its message, as JSON. Removed once another rollout has reached the machine, or has ended.
 pub const FAILED_ROLLOUT: &str = "nico.homystack.com/failed-rollout";
 
 /// Annotation on a NixosConfiguration or a MachineOperation: the evidence collected so far that

@@ -11,6 +11,7 @@
 //! - [`git_sync`]: `GitSync`, a directory of manifests that `nico server` keeps applied
 //! - [`condition`], [`reason`]: Kubernetes conditions and their reasons
 //! - [`labels`], [`names`], [`references`]: labels, annotations, validated names, object references
+//! - [`explanation`]: the state of a cluster in words; [`log`]: the Secret with the log of a failure
 //! - [`netboot`]: the records of network boot
 //! - [`operator`]: the operator's liveness, derived from its Lease
 //! - [`crds`]: all CustomResourceDefinitions
@@ -19,9 +20,11 @@ pub mod condition;
 pub mod crds;
 pub mod etcd_backup;
 pub mod etcd_restore;
+pub mod explanation;
 pub mod git_sync;
 pub mod kubernetes_cluster;
 pub mod labels;
+pub mod log;
 pub mod machine;
 pub mod machine_operation;
 pub mod names;

@@ -378,7 +378,8 @@ pub struct Attempt {
     /// Outcome of the attempt. Absent while it is in progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<Outcome>,
-    /// The last lines of the tool's output, with secrets redacted.
+    /// The error, with secrets redacted. Its build log or journal lines are in the Secret
+    /// `nico-log-UID`, and in the output of `nico status`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
     /// Number of consecutive failed attempts for the same desired state.
@@ -395,6 +396,10 @@ pub struct Attempt {
     /// reached.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub awaited_space: BTreeMap<String, i64>,
+    /// For each of the steps `Evaluate`, `Build`, `Copy` and `Activate`, the longest time in seconds
+    /// that it took in a successful attempt for this commit.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub seconds: BTreeMap<String, i64>,
 }
 
 /// The steps of applying a configuration, in order.

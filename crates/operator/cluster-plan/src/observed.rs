@@ -25,7 +25,9 @@ use crate::naming;
 use crate::role::Role;
 use crate::secrets::Secrets;
 
-pub use workload::{Drain, Etcd, EtcdMember, EtcdObject, Node, StartingPod, View, Workload};
+pub use workload::{
+    Drain, Etcd, EtcdMember, EtcdObject, Node, RECOVERED, StartingPod, View, Workload,
+};
 
 pub use nico_drain::DrainedPod;
 

@@ -30,7 +30,7 @@ mod actions;
 pub mod adoption;
 pub mod annotations;
 mod assessment;
-mod attempt;
+pub mod attempt;
 mod backups;
 pub mod baseline;
 pub mod cluster_init;

@@ -79,6 +79,39 @@ pub fn merge(own: &str, published: &str, name: &str, replace: bool) -> Result<St
     Ok(serde_saphyr::to_string(&own).expect("JSON can be written as YAML"))
 }
 
+/// Removes what [`merge`] has added for `published` from the user's kubeconfig `own`. Returns the rest and the names
+/// of the removed contexts; `None` if there is nothing to remove, or either text is not a kubeconfig.
+pub fn forget(own: &str, published: &str) -> Option<(String, Vec<String>)> {
+    let (mut own, published) = (parse(own).ok()?, parse(published).ok()?);
+    let ca = published["clusters"][0]["cluster"]["certificate-authority-data"].as_str()?;
+    let mut remove = |list: &str, is_gone: &dyn Fn(&Value) -> bool| {
+        let entries = own.get_mut(list).and_then(Value::as_array_mut);
+        Vec::from_iter(
+            entries
+                .into_iter()
+                .flat_map(|it| it.extract_if(.., |it| is_gone(it))),
+        )
+    };
+    let clusters = remove("clusters", &|it| {
+        it["cluster"]["certificate-authority-data"] == ca
+    });
+    let is_its_own = |name: &Value| clusters.iter().any(|it| it["name"] == *name);
+    let contexts = remove("contexts", &|it| is_its_own(&it["context"]["cluster"]));
+    // A user with another name was not added by NICO, and may serve other clusters.
+    remove("users", &|it| is_its_own(&it["name"]));
+    if contexts
+        .iter()
+        .any(|it| it["name"] == own["current-context"])
+    {
+        own["current-context"] = "".into();
+    }
+    let names = contexts
+        .iter()
+        .filter_map(|it| it["name"].as_str().map(str::to_owned));
+    let text = serde_saphyr::to_string(&own).expect("JSON can be written as YAML");
+    (!contexts.is_empty()).then(|| (text, names.collect()))
+}
+
 /// Parses a kubeconfig. The error omits the YAML parser's message, which could quote a private key.
 fn parse(text: &str) -> Result<Value, Error> {
     match serde_saphyr::from_multiple::<Value>(text.trim_start_matches('\u{feff}')).as_deref() {
@@ -121,5 +154,24 @@ mod tests {
                 .contains("server: b")
         );
         assert!(merge("[broken", &published("b", "2"), "home", true).is_err());
+    }
+
+    #[test]
+    fn only_the_entries_of_a_deleted_cluster_are_forgotten() {
+        let published = |ca: &str| {
+            let cluster =
+                json!({"server": "https://10.0.0.10:6443", "certificate-authority-data": ca});
+            json!({"clusters": [{"cluster": cluster}], "users": [{"user": {"token": ca}}]})
+                .to_string()
+        };
+        let own = merge("", &published("one"), "home", false).unwrap();
+        let own = merge(&own, &published("two"), "work", false).unwrap();
+        assert_eq!(forget(&own, &published("three")), None);
+        let (rest, contexts) = forget(&own, &published("one")).unwrap();
+        assert_eq!(contexts, ["home"]);
+        assert!(
+            !rest.contains("home") && !rest.contains("one") && rest.contains("token: two"),
+            "{rest}"
+        );
     }
 }

@@ -326,7 +326,11 @@ impl Previewer<'_> {
         }
         let new = match sync {
             Some(_) => parse_synced(&new)?,
-            None => parse_readable(&new),
+            None => checked(
+                &new,
+                parse_readable(&new),
+                "the API server would reject this revision",
+            )?,
         };
         let applied = manifests::apply(observed, &parse_readable(&old), &new)?;
         if applied.is_removed {
@@ -349,12 +353,27 @@ fn files(root: &Path, directory: &str) -> Result<Vec<File>, Error> {
 
 /// Reads manifests as a Git sync does, which applies none of them if one is invalid.
 fn parse_synced(files: &[File]) -> Result<Vec<Manifest>, Error> {
-    nico_sync::manifests::read(files, None).map_err(|errors| {
+    const REJECTED: &str = "the Git sync would reject this revision";
+    let manifests = nico_sync::manifests::read(files, None).map_err(|errors| {
         let errors = Vec::from_iter(errors.iter().map(ToString::to_string)).join("\n");
-        Error::Other(format!(
-            "the Git sync would reject this revision:\n{errors}"
-        ))
-    })
+        Error::Other(format!("{REJECTED}:\n{errors}"))
+    })?;
+    checked(files, manifests, REJECTED)
+}
+
+/// Returns the manifests, unless one of them violates its schema.
+fn checked(
+    files: &[File],
+    manifests: Vec<Manifest>,
+    consequence: &str,
+) -> Result<Vec<Manifest>, Error> {
+    match nico_sync::schema_errors(files, &manifests)
+        .join("\n")
+        .as_str()
+    {
+        "" => Ok(manifests),
+        errors => Err(Error::Other(format!("{consequence}:\n{errors}"))),
+    }
 }
 
 fn parse_readable(files: &[File]) -> Vec<Manifest> {

@@ -13,6 +13,7 @@
 //! - [`paging`]: page size of a watch's initial list
 //! - [`process`]: process groups of child processes
 //! - [`proxy`]: HTTP proxies from environment variables
+//! - [`redaction`]: the values that must not appear in a log
 //! - [`server`]: probes and metrics over HTTP
 //! - [`server_status`]: the problems that the NICO server reports about itself
 //! - [`shutdown`]: graceful shutdown after a signal
@@ -31,6 +32,7 @@ pub mod other_leaders;
 pub mod paging;
 pub mod process;
 pub mod proxy;
+pub mod redaction;
 pub mod server;
 pub mod server_status;
 pub mod shutdown;

@@ -7,16 +7,25 @@ use std::fmt;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use axum::Router;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
 use axum::routing::get;
+use axum::serve::Listener;
+use hyper::server::conn::http1;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::service::TowerToHyperService;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::registry::Registry;
 use tokio::net::TcpListener;
+use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
+
+/// The time within which the headers of a request must arrive. The API server has the same limit.
+const HEADER_TIMEOUT: Duration = Duration::from_secs(32);
 
 /// The readiness flag that `/readyz` reports.
 #[derive(Clone, Debug, Default)]
@@ -119,16 +128,23 @@ async fn serve(
     };
     let listener = listen(endpoint).await.map_err(failed)?;
     let address = listener.local_addr().map_err(failed)?;
-    tokio::spawn(async move {
-        let server = axum::serve(listener, router);
-        if let Err(error) = server
-            .with_graceful_shutdown(shutdown.cancelled_owned())
-            .await
-        {
-            tracing::error!(%error, purpose, "the HTTP server failed");
-        }
-    });
+    tokio::spawn(shutdown.run_until_cancelled_owned(accept(listener, router, HEADER_TIMEOUT)));
     Ok(address)
+}
+
+/// Serves connections until the future is dropped, which closes them.
+async fn accept(mut listener: TcpListener, router: Router, header_timeout: Duration) {
+    let mut connections = JoinSet::new();
+    loop {
+        let (stream, _) = Listener::accept(&mut listener).await;
+        while connections.try_join_next().is_some() {}
+        let service = TowerToHyperService::new(router.clone());
+        let connection = http1::Builder::new()
+            .timer(TokioTimer::new())
+            .header_read_timeout(header_timeout)
+            .serve_connection(TokioIo::new(stream), service);
+        connections.spawn(connection);
+    }
 }
 
 /// Without an address, listens on IPv6 and IPv4, or only on IPv4 if the host has no IPv6.
@@ -160,5 +176,30 @@ async fn ready(State(readiness): State<Readiness>) -> impl IntoResponse {
         (StatusCode::OK, "ok")
     } else {
         (StatusCode::SERVICE_UNAVAILABLE, "not ready")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpStream;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn half_a_request_does_not_keep_a_connection_open() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let router = Router::new().route("/", get(|| async { "served" }));
+        tokio::spawn(accept(listener, router, Duration::from_secs(1)));
+        for (request, is_served) in [("GET / HTTP/1.1\r\n\r\n", true), ("GET / HT", false)] {
+            let mut stream = TcpStream::connect(address).await.unwrap();
+            stream.write_all(request.as_bytes()).await.unwrap();
+            let mut response = String::new();
+            let closed = stream.read_to_string(&mut response);
+            let closed = tokio::time::timeout(Duration::from_secs(60), closed).await;
+            closed.expect("the connection is still open").unwrap();
+            assert_eq!(response.contains("served"), is_served);
+        }
     }
 }

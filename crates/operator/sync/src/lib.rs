@@ -13,6 +13,7 @@
 //! | `execute`, `controller`, `metrics` | perform the plan, and run the control loop |
 //! | `client` | the operations behind `nico sync` |
 //! | `validation` | runs the same checks on a working tree, for `nico preflight` |
+//! | `schemas` | checks manifests without an API server, for `nico plan --ref` |
 
 mod admission;
 mod client;
@@ -30,6 +31,7 @@ mod observed;
 mod patch;
 mod plan;
 mod repository;
+mod schemas;
 mod validation;
 
 pub use client::secrets::{recipients, webhook_token};
@@ -38,4 +40,5 @@ pub use client::{
 };
 pub use controller::{Settings, run};
 pub use metrics::{DESCRIPTIONS, Metrics};
+pub use schemas::schema_errors;
 pub use validation::validate;

@@ -2,12 +2,14 @@
 //! Pure.
 
 use jiff::Timestamp;
+use nico_api::explanation::{Explanation, Level};
 use nico_api::labels;
 use serde::Serialize;
 
+use crate::detect::nico::reference;
 use crate::facts::flux::FluxObject;
 use crate::facts::meta::{Condition, condition};
-use crate::facts::nico::{Cluster, Configuration};
+use crate::facts::nico::Configuration;
 use crate::issue::{Layer, ObjectRef};
 use crate::world::World;
 use crate::world::index::all_flux;
@@ -27,7 +29,7 @@ pub struct Ongoing {
 
 /// All that is under way, what concerns most at the front.
 pub fn of(world: &World) -> Vec<Ongoing> {
-    let clusters = world.clusters.iter().filter_map(cluster);
+    let clusters = world.server.clusters.iter().filter_map(cluster);
     let nodes = world.nodes.iter().filter_map(|node| {
         let since = node.metadata.annotation(labels::DRAINING_SINCE)?;
         Some(Ongoing {
@@ -63,31 +65,17 @@ fn in_order(mut ongoing: Vec<Ongoing>) -> Vec<Ongoing> {
     ongoing
 }
 
-fn cluster(cluster: &Cluster) -> Option<Ongoing> {
-    let rolling = condition(&cluster.status.conditions, "RollingOut").filter(|one| one.is_true());
-    let rollout = cluster.status.rollout.as_ref();
-    let (message, since) = match (rolling, rollout) {
-        (Some(rolling), Some(rollout)) => {
-            let what = rollout.message.as_deref().unwrap_or(rolling.words());
-            let (updated, total) = (rollout.updated, rollout.total);
-            let message =
-                format!("rollout in progress, {updated} of {total} machines updated: {what}");
-            (message, rollout.started_at.or(rolling.last_transition_time))
-        }
-        (Some(rolling), None) => (
-            format!("rollout in progress: {}", rolling.words()),
-            rolling.last_transition_time,
-        ),
-        (None, _) if cluster.is_paused() => {
-            ("is paused: no new updates are started".to_owned(), None)
-        }
-        (None, _) => return None,
-    };
-    Some(Ongoing {
-        object: cluster.reference(),
+/// A change of a cluster that is in progress, and a pause or a rollback that a user has to end.
+fn cluster(cluster: &Explanation) -> Option<Ongoing> {
+    let requests = cluster.notices.iter().filter(|it| it.level == Level::Info);
+    let requests = requests.map(|it| format!("{}. {}", it.headline(), it.next_step));
+    let activity = cluster.in_progress.then(|| cluster.activity.clone());
+    let sentences = Vec::from_iter(requests.chain(activity));
+    (!sentences.is_empty()).then(|| Ongoing {
+        object: reference(cluster),
         layer: Layer::Nico,
-        message,
-        since,
+        message: sentences.join(" "),
+        since: None,
     })
 }
 
@@ -128,17 +116,6 @@ mod tests {
 
     #[test]
     fn rollouts_drains_and_maintenance_are_told_and_what_is_done_is_not() {
-        let cluster = |name: &str, rolling: &str, paused: bool| {
-            json!({
-                "apiVersion": "nico.homystack.com/v1alpha1", "kind": "KubernetesCluster",
-                "metadata": {"name": name, "namespace": "default"},
-                "spec": {"paused": paused},
-                "status": {
-                    "conditions": [{"type": "RollingOut", "status": rolling}],
-                    "rollout": {"updated": 2, "total": 5, "message": "w-01 is drained"},
-                },
-            })
-        };
         let machine = |name: &str, maintenance: bool| {
             json!({
                 "apiVersion": "nio.homystack.com/v1alpha1", "kind": "Machine",
@@ -165,19 +142,22 @@ mod tests {
             machine("resting", true),
             machine("working", false),
             node,
-            cluster("rolling", "True", false),
-            cluster("paused", "False", true),
-            cluster("done", "False", false),
         ];
-        let (world, _) = World::default().with_objects(objects);
+        let (mut world, _) = World::default().with_objects(objects);
+        let paused = json!([{"what": "the cluster is paused", "nextStep": "Resume it."}]);
+        world.server.clusters = serde_json::from_value(json!([
+            {"namespace": "default", "cluster": "rolling", "inProgress": true, "activity": "Rolling out a."},
+            {"namespace": "default", "cluster": "paused", "notices": paused},
+            {"namespace": "default", "cluster": "done", "activity": "Commit a is deployed."},
+        ]))
+        .unwrap();
         let told: Vec<String> = of(&world)
             .iter()
             .map(|one| format!("{}: {}", one.object, one.message))
             .collect();
         let expected = [
-            "KubernetesCluster default/paused: is paused: no new updates are started",
-            "KubernetesCluster default/rolling: rollout in progress, 2 of 5 machines updated: \
-             w-01 is drained",
+            "KubernetesCluster default/paused: the cluster is paused. Resume it.",
+            "KubernetesCluster default/rolling: Rolling out a.",
             "Node w-01: NICO is draining it before updating its machine",
             "Machine default/resting: is in maintenance: NICO does not change it",
             "Kustomization flux-system/new: Flux is applying it: runs health checks",

@@ -223,6 +223,9 @@ pub struct PlaneStatus {
     /// Names of the machines that are ready.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ready_machines: Vec<String>,
+    /// Number of Machines that are ready, or are being updated while their Node is Ready.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ready_nodes: Option<i32>,
 }
 
 /// A revision: a Git commit together with the configuration that NICO generates for the nodes.
@@ -252,6 +255,9 @@ pub struct RolloutStatus {
     pub updated: i32,
     /// Total number of nodes.
     pub total: i32,
+    /// Number of nodes whose system the rollout changes. Absent until the revision is staged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub changed: Option<i32>,
     /// Machines whose update is in progress.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub current: Vec<String>,

@@ -322,7 +322,7 @@ impl Action {
             Self::ForgetPreviousSpec(configuration) => {
                 Description::of(configuration, |machine, _| {
                     (
-                        format!("forget the previous revision of {machine}"),
+                        format!("remove the records of the rollout from {machine}"),
                         "the rollout has ended".to_owned(),
                     )
                 })

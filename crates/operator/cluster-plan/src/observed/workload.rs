@@ -28,6 +28,9 @@ pub enum Workload {
     },
 }
 
+/// The start of the message about a cluster whose outage has just ended.
+pub const RECOVERED: &str = "the workload cluster became reachable again";
+
 impl Workload {
     /// The current state of the cluster, if it is reachable.
     pub(crate) fn view(&self) -> Option<&View> {
@@ -50,9 +53,7 @@ impl Workload {
                     false => format!("at {since:.0}"),
                 };
                 (now.duration_since(since) < RECOVERY_GRACE_PERIOD).then(|| {
-                    format!(
-                        "the workload cluster became reachable again {begun}, so the status of its Nodes may be stale"
-                    )
+                    format!("{RECOVERED} {begun}, so the status of its Nodes may be stale")
                 })
             }
         }

@@ -29,10 +29,18 @@ pub struct RolloutAnnotations {
 impl RolloutAnnotations {
     /// Reads the annotations of `configuration`.
     pub fn of(configuration: &NixosConfiguration) -> Self {
+        Self {
+            previous: configuration.annotations().get(PREVIOUS_SPEC).cloned(),
+            ..Self::without_previous(configuration)
+        }
+    }
+
+    /// Reads the annotations of `configuration`, except the previous spec, which is large.
+    pub fn without_previous(configuration: &NixosConfiguration) -> Self {
         let annotations = configuration.annotations();
         let json = |key| annotations.get(key).map(String::as_str);
         Self {
-            previous: json(PREVIOUS_SPEC).map(str::to_owned),
+            previous: None,
             changing_since: json(CHANGING_SINCE).and_then(|text| text.parse().ok()),
             health_check: HealthCheck::parse(annotations.get(HEALTH_CHECK)),
             failure: json(FAILED_ROLLOUT).and_then(|text| serde_json::from_str(text).ok()),
@@ -42,6 +50,11 @@ impl RolloutAnnotations {
     /// The spec that the machine ran before the rollout.
     pub fn previous(&self) -> Option<NixosConfigurationSpec> {
         serde_json::from_str(self.previous.as_ref()?).ok()
+    }
+
+    /// Whether a rollout has left its previous spec or its failure.
+    pub(super) fn has_records(&self) -> bool {
+        self.previous.is_some() || self.failure.is_some()
     }
 
     /// Records `previous` as the spec that the machine ran before the rollout.

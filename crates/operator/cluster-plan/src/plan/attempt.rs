@@ -29,6 +29,13 @@ pub(super) fn of(cluster: &KubernetesCluster, target: Option<&Revision>) -> Stri
     naming::content_hash(&fields.to_string())
 }
 
+/// The hash of the rollout in the cluster's stored status. A recorded failure with another hash is over.
+pub fn current(cluster: &KubernetesCluster) -> String {
+    let rollout = cluster.status.as_ref().and_then(|it| it.rollout.as_ref());
+    let target = rollout.map(|it| Revision::new(&it.target_commit, &it.target_hash));
+    of(cluster, target.as_ref())
+}
+
 fn strategy(strategy: &RolloutStrategy) -> Value {
     let mut fields = json!({
         "order": strategy.order,

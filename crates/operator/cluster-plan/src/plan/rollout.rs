@@ -122,7 +122,7 @@ pub enum Move {
     RecordHealth(HealthCheck),
     /// Completes the update, and removes its annotations. A node that was compared keeps its previous spec.
     Complete,
-    /// Removes the previous spec, because the rollout has ended.
+    /// Removes the previous spec and any earlier failure, because the rollout has ended.
     ForgetPrevious,
     /// Records a failure, and rolls back to the previous revision.
     /// Without a permit, a host that has to restart for it waits.

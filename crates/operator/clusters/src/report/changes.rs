@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use nico_api::explanation::Explanation;
 use nico_terminal::text::printable;
 
 use super::inventory::Inventory;
@@ -18,16 +19,28 @@ pub fn between(before: Option<&StatusReport>, after: &StatusReport) -> Vec<Strin
 pub fn between_inventories(before: Option<&Inventory>, after: &Inventory) -> Vec<String> {
     let lines_of = |report: &Inventory| {
         let machines = report.machines.iter().map(|machine| {
-            let reasons: String = machine.reasons.iter().map(|it| format!("; {it}")).collect();
+            let reasons = machine.reasons.iter().filter(|_| !machine.is_explained);
+            let reasons: String = reasons.map(|it| format!("; {it}")).collect();
             (
                 format!("{}/{}", machine.namespace, machine.name),
                 format!("{}{reasons}", machine.state),
             )
         });
+        let clusters = report
+            .clusters
+            .iter()
+            .filter(|it| !it.notices.is_empty())
+            .map(|it| {
+                (
+                    format!("cluster {}/{}", it.namespace, it.cluster),
+                    of_notices(it).trim().to_owned(),
+                )
+            });
         let netboot = (!report.netboot.is_empty())
             .then(|| ("network boot".to_owned(), report.netboot.join("; ")));
         warnings(&report.unread, report.operator.clone())
             .chain(netboot)
+            .chain(clusters)
             .chain(machines)
             .collect()
     };
@@ -55,7 +68,12 @@ fn lines_of(report: &StatusReport) -> BTreeMap<String, String> {
         let path = format!("{}/{}", cluster.namespace, cluster.name);
         let machines = cluster
             .machines()
-            .map(|machine| (format!("{path} {}", machine.name), of_machine(machine)))
+            .map(|machine| {
+                (
+                    format!("{path} {}", machine.name),
+                    of_machine(machine, &cluster.explanation),
+                )
+            })
             .collect::<Vec<_>>();
         std::iter::once((path, of_cluster(cluster))).chain(machines)
     });
@@ -90,33 +108,32 @@ fn of_cluster(cluster: &ClusterReport) -> String {
     let (control_plane, workers) = (&cluster.control_plane, &cluster.data_plane);
     let counts = format!(
         "control plane {}/{}, workers {}/{}",
-        control_plane.ready, control_plane.total, workers.ready, workers.total
+        control_plane.ready_nodes, control_plane.total, workers.ready_nodes, workers.total
     );
-    let concerns = cluster
-        .waits_for
-        .iter()
-        .map(|concern| format!("; {}: {}", concern.reason, concern.message));
-    let concerns: String = concerns.collect();
-    let activity: String = cluster
-        .activity
-        .iter()
-        .map(|it| format!("; {it}"))
-        .collect();
-    let rollback = cluster.rollback.iter();
-    let rollback: String = rollback
-        .map(|it| format!("; {}", text::rollback(&cluster.name, it)))
-        .collect();
+    let explanation = &cluster.explanation;
     format!(
-        "{}, {counts}{rollback}{activity}{concerns}",
-        cluster.state()
+        "{}, {counts}; {}{}",
+        cluster.state(),
+        explanation.activity,
+        of_notices(explanation)
     )
 }
 
-fn of_machine(machine: &MachineReport) -> String {
+fn of_notices(explanation: &Explanation) -> String {
+    let notices = explanation.notices.iter();
+    String::from_iter(
+        notices.map(|it| format!(" {}: {}. {}", it.reason, it.headline(), it.next_step)),
+    )
+}
+
+fn of_machine(machine: &MachineReport, explanation: &Explanation) -> String {
     let mut parts = vec![match &machine.revision {
         Some(revision) => format!("{:?} {}", machine.state, short(revision)),
         None => format!("{:?}", machine.state),
     }];
+    if explanation.covers(&machine.name) {
+        return parts.concat();
+    }
     if let Some(configuration) = &machine.configuration
         && let Some(why) = &configuration.waits_for
     {

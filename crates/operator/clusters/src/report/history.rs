@@ -69,7 +69,12 @@ impl History {
             false => set(&titles, &rows, width),
         };
         if let Some(rollback) = &self.rollback {
-            let note = text::sentence(&text::rollback(&self.name, rollback));
+            let note = format!(
+                "The cluster is pinned to {} instead of {} until a newer commit arrives, or you run `nico rollback {} --cancel`.",
+                text::short(&rollback.commit),
+                text::short(&rollback.instead_of),
+                self.name
+            );
             lines.extend(list("", &[Span::new(Tone::Busy, note)], width));
         }
         lines.extend(text::api(Some(&self.api), width));

@@ -1,10 +1,11 @@
 //! Builds the list that `nico machines` prints: all Machines, whether or not they are in a cluster.
 //! Performs no I/O.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
+use nico_api::explanation::Explanation;
 use nico_api::machine::conditions::{REACHABLE, READY};
 use nico_api::reason::ConfigurationReason;
 use nico_api::{Machine, condition, labels};
@@ -17,6 +18,7 @@ use super::booted;
 use super::members::of_configuration;
 use super::snapshot::Snapshot;
 use super::status::{ConfigurationReport, MachineReport, StatusReport};
+use super::text::short;
 
 /// The output of `nico machines`.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -27,6 +29,9 @@ pub struct Inventory {
     /// URL of the API that the report is about.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub api: Option<String>,
+    /// The clusters that are changing, or have notices.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub clusters: Vec<Explanation>,
     /// The machines, by namespace and name.
     pub machines: Vec<Entry>,
     /// One message for each kind or object that could not be read.
@@ -69,6 +74,12 @@ pub struct Entry {
     pub hardware: String,
     /// Labels of the Machine.
     pub labels: BTreeMap<String, String>,
+    /// Whether the machine's cluster counts it as ready, even if a change is waiting for it.
+    #[serde(skip)]
+    pub serves: bool,
+    /// Whether a notice of its cluster gives the cause of its state.
+    #[serde(skip)]
+    pub is_explained: bool,
     /// Display style of the state.
     #[serde(skip)]
     pub tone: Tone,
@@ -76,10 +87,25 @@ pub struct Entry {
 
 /// Lists the machines of a snapshot. `status` is the report of the same snapshot.
 pub fn report(snapshot: &Snapshot, status: &StatusReport) -> Inventory {
-    let mut members = BTreeMap::new();
+    let (mut members, mut explained, mut serving) =
+        (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
     for cluster in &status.clusters {
+        let namespace = &*cluster.namespace;
         let configured = cluster.machines().filter(|it| it.configuration.is_some());
-        members.extend(configured.map(|it| ((&*cluster.namespace, &*it.name), it)));
+        members.extend(configured.map(|it| ((namespace, &*it.name), it)));
+        let named = cluster.explanation.problems().flat_map(|it| &it.machines);
+        explained.extend(named.map(|it| (namespace, it.as_str())));
+        let object = snapshot.clusters.get(namespace, &cluster.name);
+        let stored = object
+            .iter()
+            .filter(|_| !cluster.silent)
+            .flat_map(|it| &it.status);
+        let planes = stored.flat_map(|it| it.control_plane.iter().chain(&it.data_plane));
+        serving.extend(
+            planes
+                .flat_map(|it| &it.ready_machines)
+                .map(|it| (namespace, it.as_str())),
+        );
     }
     let configurations: BTreeMap<_, _> = snapshot
         .configurations
@@ -94,7 +120,9 @@ pub fn report(snapshot: &Snapshot, status: &StatusReport) -> Inventory {
     };
     let machines = boots().map(|(machine, boot)| {
         let (namespace, name) = (machine.namespace().unwrap_or_default(), machine.name_any());
-        let member = members.get(&(&*namespace, &*name)).copied();
+        let key = (&*namespace, &*name);
+        let (member, serves) = (members.get(&key).copied(), serving.contains(&key));
+        let is_explained = explained.contains(&key);
         let configuration = configurations.get(&(machine.namespace(), name.clone()));
         let boot = boot.filter(|_| machine.is_pending());
         let (state, tone, mut reasons) = match boot.filter(|_| machine.is_booting()) {
@@ -106,10 +134,19 @@ pub fn report(snapshot: &Snapshot, status: &StatusReport) -> Inventory {
                 machine,
                 member,
                 configuration.map(|it| of_configuration(it)),
+                serves,
             ),
         };
         if let Some(boot) = boot.filter(|_| !machine.is_booting()) {
             reasons.extend(booted::likenesses(machine, boot, boots()));
+        }
+        // The log of a cluster's machine is in the notice of that cluster.
+        if let Some((configuration, reason)) = configuration.zip(reasons.first_mut())
+            && let Some(log) = snapshot
+                .log(configuration, reason)
+                .filter(|_| member.is_none())
+        {
+            *reason = format!("{reason}\n{log}");
         }
         reasons.extend(machine.moved_to().map(|it| {
             format!("it has moved to {it}; set ipAddress in Git, and create a DHCP reservation")
@@ -117,6 +154,9 @@ pub fn report(snapshot: &Snapshot, status: &StatusReport) -> Inventory {
         Entry {
             address: machine.address().unwrap_or_default().to_owned(),
             ready: tone == Tone::Good,
+            serves: tone == Tone::Good
+                || serves && tone != Tone::Bad && !machine.is_in_maintenance(),
+            is_explained,
             pending: machine.is_pending(),
             words: boot.map(|it| it.words.clone()),
             cluster: machine.label(labels::CLUSTER).map(str::to_owned),
@@ -132,6 +172,9 @@ pub fn report(snapshot: &Snapshot, status: &StatusReport) -> Inventory {
     Inventory {
         observed_at: status.observed_at.clone(),
         api: status.api.clone(),
+        clusters: (status.clusters.iter().map(|it| it.explanation.clone()))
+            .filter(|it| it.in_progress || !it.notices.is_empty())
+            .collect(),
         machines: machines.collect(),
         unread: status.unread.clone(),
         operator: status.operator.clone().or(status.server_failure.clone()),
@@ -146,6 +189,7 @@ fn state(
     machine: &Machine,
     member: Option<&MachineReport>,
     configuration: Option<ConfigurationReport>,
+    serves: bool,
 ) -> (String, Tone, Vec<String>) {
     let of = |state: &str, tone, reason: &str| (state.to_owned(), tone, vec![reason.to_owned()]);
     let conditions = machine.status.as_ref().map_or(&[][..], |it| &it.conditions);
@@ -176,6 +220,15 @@ fn state(
         return (ready.reason.clone(), Tone::Good, vec![]);
     };
     let tone = tone_of(&configuration);
+    // A commit that cannot be staged has not touched the machine, so it is a problem of the cluster alone.
+    if tone == Tone::Bad && configuration.hold && serves {
+        let commit = short(&configuration.revision);
+        return of(
+            "Ready",
+            Tone::Good,
+            &format!("not changed: {commit} cannot be staged"),
+        );
+    }
     let mut reasons = Vec::from_iter(configuration.waits_for);
     match member.filter(|_| tone != Tone::Bad) {
         Some(member) => {

@@ -37,7 +37,7 @@ pub enum MachineState {
     Changing,
     /// A rollout failed on the machine.
     Failed,
-    /// The machine runs its current configuration, and its Node is Ready.
+    /// The machine's Node is Ready, and no change is in progress on it.
     Ready,
     /// The machine runs its current configuration, but is not ready.
     NotReady,
@@ -70,6 +70,10 @@ pub struct MachineInputs<'a> {
     pub name: &'a str,
     /// The cluster's status.
     pub cluster: &'a KubernetesClusterStatus,
+    /// The hash of the cluster's current rollout.
+    pub attempt: &'a str,
+    /// Whether the cluster's status lists the machine as ready.
+    pub is_ready: bool,
     /// Whether the machine should remain in the cluster.
     pub is_desired: bool,
     /// The Machine, or `None` if it does not exist or could not be read.
@@ -149,7 +153,7 @@ pub fn of(inputs: &MachineInputs<'_>) -> StateSummary {
 }
 
 fn state_of(inputs: &MachineInputs<'_>) -> (MachineState, Option<Time>) {
-    let is_ready = is_ready(inputs);
+    let is_ready = inputs.is_ready;
     let is_in_progress = inputs
         .cluster
         .rollout
@@ -166,7 +170,7 @@ fn state_of(inputs: &MachineInputs<'_>) -> (MachineState, Option<Time>) {
         };
         return (state, None);
     };
-    let annotations = RolloutAnnotations::of(configuration);
+    let annotations = RolloutAnnotations::without_previous(configuration);
     let transitioned_at =
         ready_condition(configuration).map(|ready| ready.last_transition_time.clone());
     if let Some(deleted) = &configuration.metadata.deletion_timestamp
@@ -180,7 +184,10 @@ fn state_of(inputs: &MachineInputs<'_>) -> (MachineState, Option<Time>) {
     if !inputs.is_desired {
         return (MachineState::Leaving, None);
     }
-    if annotations.failure.is_some() {
+    if annotations
+        .failure
+        .is_some_and(|it| it.attempt == inputs.attempt)
+    {
         return (MachineState::Failed, annotations.changing_since.map(Time));
     }
     if let Some(since) = annotations.changing_since {
@@ -189,6 +196,8 @@ fn state_of(inputs: &MachineInputs<'_>) -> (MachineState, Option<Time>) {
     let state = match configuration_state(configuration) {
         ConfigurationState::Absent | ConfigurationState::New(_) => MachineState::Joining,
         ConfigurationState::Removing => MachineState::Leaving,
+        // A commit that cannot be staged has not touched the machine.
+        ConfigurationState::Staging(it) if it.error.is_failure() && is_ready => MachineState::Ready,
         ConfigurationState::Staging(_) => MachineState::Preparing,
         ConfigurationState::Staged(_) if is_in_progress => MachineState::Draining,
         ConfigurationState::Staged(_) => MachineState::Prepared,
@@ -232,15 +241,8 @@ fn has_no_node(inputs: &MachineInputs<'_>) -> bool {
     names.any(|name| name == inputs.name)
 }
 
-fn is_ready(inputs: &MachineInputs<'_>) -> bool {
-    [&inputs.cluster.control_plane, &inputs.cluster.data_plane]
-        .into_iter()
-        .flatten()
-        .any(|plane| plane.ready_machines.iter().any(|name| name == inputs.name))
-}
-
 fn failure_of(inputs: &MachineInputs<'_>) -> Option<String> {
-    let failure = RolloutAnnotations::of(inputs.configuration?).failure?;
+    let failure = RolloutAnnotations::without_previous(inputs.configuration?).failure?;
     Some(format!("{}: {}", failure.step, failure.message))
 }
 
@@ -252,7 +254,7 @@ pub fn ready_condition(configuration: &NixosConfiguration) -> Option<&Condition>
 }
 
 /// Returns a Machine's `Reachable` condition, if it is `False`.
-fn unreachable(machine: &Machine) -> Option<&Condition> {
+pub(super) fn unreachable(machine: &Machine) -> Option<&Condition> {
     let conditions = &machine.status.as_ref()?.conditions;
     condition::find(conditions, REACHABLE).filter(|reachable| reachable.status == "False")
 }

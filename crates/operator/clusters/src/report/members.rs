@@ -1,5 +1,7 @@
 //! The part of a status report about the machines of one cluster. Performs no I/O.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use kube::core::{Selector, SelectorExt};
 use kube::{Resource, ResourceExt};
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, Plane, PlaneStatus};
@@ -12,16 +14,44 @@ use super::snapshot::Snapshot;
 use super::status::{ConfigurationReport, MachineReport, PlaneReport};
 use crate::naming;
 use crate::ownership::is_owned_by;
+use crate::plan::attempt;
 use crate::role::Role;
 
 /// The inputs of one cluster's report.
 pub(super) struct ClusterInputs<'a> {
-    pub(super) snapshot: &'a Snapshot,
-    pub(super) cluster: &'a KubernetesCluster,
-    pub(super) status: &'a KubernetesClusterStatus,
+    snapshot: &'a Snapshot,
+    cluster: &'a KubernetesCluster,
+    status: &'a KubernetesClusterStatus,
+    /// The cluster's configurations, by the name of their Machine.
+    pub(super) configurations: BTreeMap<&'a str, &'a NixosConfiguration>,
+    ready: BTreeSet<&'a str>,
+    attempt: String,
 }
 
-impl ClusterInputs<'_> {
+impl<'a> ClusterInputs<'a> {
+    pub(super) fn new(
+        snapshot: &'a Snapshot,
+        cluster: &'a KubernetesCluster,
+        status: &'a KubernetesClusterStatus,
+    ) -> Self {
+        let configurations = snapshot.configurations.iter();
+        let configurations = configurations.filter(|it| is_owned_by(it.meta(), cluster));
+        let planes = status.control_plane.iter().chain(&status.data_plane);
+        Self {
+            snapshot,
+            cluster,
+            status,
+            configurations: configurations
+                .map(|it| (&*it.spec.machine_ref.name, it))
+                .collect(),
+            ready: planes
+                .flat_map(|it| &it.ready_machines)
+                .map(String::as_str)
+                .collect(),
+            attempt: attempt::current(cluster),
+        }
+    }
+
     pub(super) fn plane(&self, role: Role, selected: &[String]) -> PlaneReport {
         let counts = match role {
             Role::ControlPlane => &self.status.control_plane,
@@ -37,9 +67,11 @@ impl ClusterInputs<'_> {
             Some(names) => names.to_vec(),
             None => self.just_claimed(role, selected, named.size()),
         };
-        pending.retain(|name| !selected.contains(name));
+        let known = BTreeSet::from_iter(selected);
+        pending.retain(|name| !known.contains(name));
         PlaneReport {
             ready: counts.ready,
+            ready_nodes: counts.ready_nodes.unwrap_or(counts.ready),
             updated: counts.updated,
             total: counts.total,
             machines: selected
@@ -86,14 +118,10 @@ impl ClusterInputs<'_> {
 
     /// Returns the machines that the cluster has claimed or configured, but that are not in
     /// `shown`.
-    pub(super) fn leaving(&self, shown: &[String]) -> Vec<MachineReport> {
+    pub(super) fn leaving(&self, shown: &BTreeSet<String>) -> Vec<MachineReport> {
         let claimed = self.claimed().map(ResourceExt::name_any);
-        let configured = self
-            .configurations()
-            .map(|configuration| configuration.spec.machine_ref.name.clone());
-        let mut names: Vec<String> = claimed.chain(configured).collect();
-        names.sort();
-        names.dedup();
+        let configured = self.configurations.keys().map(|it| (*it).to_owned());
+        let mut names = BTreeSet::from_iter(claimed.chain(configured));
         names.retain(|name| !shown.contains(name));
         names.iter().map(|name| self.machine(name, false)).collect()
     }
@@ -110,6 +138,9 @@ impl ClusterInputs<'_> {
     /// Returns newly claimed Machines that are not in the cluster's status yet. They exist because
     /// the operator labels a Machine as claimed before it updates the status.
     fn just_claimed(&self, role: Role, selected: &[String], size: usize) -> Vec<String> {
+        if selected.len() >= size {
+            return vec![];
+        }
         self.claimed()
             .filter(|machine| machine.label(labels::ROLE) == Some(&role.to_string()))
             .map(ResourceExt::name_any)
@@ -121,10 +152,12 @@ impl ClusterInputs<'_> {
     fn machine(&self, name: &str, is_desired: bool) -> MachineReport {
         let namespace = self.cluster.namespace().unwrap_or_default();
         let machine = self.snapshot.machines.get(&namespace, name);
-        let configuration = self.configuration_of(name);
+        let configuration = self.configurations.get(name).copied();
         let summary = machine_state::of(&MachineInputs {
             name,
             cluster: self.status,
+            attempt: &self.attempt,
+            is_ready: self.ready.contains(name),
             is_desired: is_desired && self.cluster.meta().deletion_timestamp.is_none(),
             machine,
             is_missing: self.snapshot.machines.exists(&namespace, name) == Some(false),
@@ -139,18 +172,6 @@ impl ClusterInputs<'_> {
             waits_for: summary.waits_for,
             configuration: configuration.map(of_configuration),
         }
-    }
-
-    fn configuration_of(&self, machine: &str) -> Option<&NixosConfiguration> {
-        self.configurations()
-            .find(|configuration| configuration.spec.machine_ref.name == machine)
-    }
-
-    pub(super) fn configurations(&self) -> impl Iterator<Item = &NixosConfiguration> {
-        self.snapshot
-            .configurations
-            .iter()
-            .filter(|configuration| is_owned_by(configuration.meta(), self.cluster))
     }
 }
 

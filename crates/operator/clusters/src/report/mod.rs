@@ -2,6 +2,8 @@
 //!
 //! - [`snapshot`]: reads the clusters, Machines and configurations that the user has access to
 //! - [`status`]: builds a [`status::StatusReport`]; [`machine_state`]: the state of one machine
+//! - [`explanation`]: the state of a cluster in words, for all views; [`lane`]: a machine's position in a rollout;
+//!   [`cause`]: the cause in an error message
 //! - [`activity`]: the progress of applying configurations; [`inventory`]: all machines, for `nico machines`
 //! - [`booted`]: the machines that have booted from the network
 //! - [`history`]: the deployed commits, for `nico history`
@@ -16,9 +18,12 @@ mod action_text;
 mod activity;
 pub mod backups;
 mod booted;
+pub mod cause;
 pub mod changes;
+pub mod explanation;
 pub mod history;
 pub mod inventory;
+pub mod lane;
 pub mod machine_state;
 mod members;
 pub mod plan_report;

@@ -3,6 +3,7 @@
 mod build;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use nico_api::explanation::Explanation;
 use nico_api::kubernetes_cluster::{BlockerStatus, Revision, RolloutOrder};
 use nico_terminal::tree::Tone;
 use schemars::JsonSchema;
@@ -25,6 +26,9 @@ pub struct PlanReport {
     pub namespace: String,
     /// Name of the cluster.
     pub name: String,
+    /// The state of the cluster in words, as the operator last reported it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub explanation: Option<Explanation>,
     /// The desired revision. Absent while the Git source is unresolved.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target: Option<Revision>,

@@ -9,13 +9,13 @@ use std::fmt::Debug;
 
 use futures::stream::{self, Stream, StreamExt};
 use k8s_openapi::api::coordination::v1::Lease;
-use k8s_openapi::api::core::v1::ConfigMap;
+use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
 use kube::core::{DeserializeGuard, NamespaceResourceScope};
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client, Resource};
-use nico_api::{GitSync, KubernetesCluster, Machine, NixosConfiguration, netboot, operator};
+use nico_api::{GitSync, KubernetesCluster, Machine, NixosConfiguration, log, netboot, operator};
 use serde_json::{Value, json};
 
 use nico_runtime::paging::small_pages;
@@ -49,6 +49,8 @@ pub struct Snapshot {
     pub syncs: Known<GitSync>,
     /// The ConfigMaps of network boot. Optional, because it is off by default.
     pub netboot: Known<ConfigMap>,
+    /// The Secrets with the logs of failures. Optional, because only some users may read them.
+    pub logs: Known<Secret>,
     /// The problems of the NICO server. They cannot be watched, so [`Snapshot::follow`] omits them.
     pub server: ServerStatus,
 }
@@ -61,12 +63,13 @@ enum Update {
     Lease(Box<WatchItem<Lease>>),
     Sync(Box<WatchItem<GitSync>>),
     Netboot(Box<WatchItem<ConfigMap>>),
+    Log(Box<WatchItem<Secret>>),
 }
 
 impl Snapshot {
     /// Reads a snapshot once.
     pub async fn read(client: &Client, scope: &Scope) -> Self {
-        let (clusters, machines, configurations, leases, syncs, netboot, server) = tokio::join!(
+        let (clusters, machines, configurations, leases, syncs, netboot, logs, server) = tokio::join!(
             read_clusters(client, scope),
             Known::read_all(api(client, scope)),
             Known::read_all(api(client, scope)),
@@ -79,6 +82,10 @@ impl Snapshot {
                 api(client, scope),
                 ListParams::default().fields(&named(netboot::NAME))
             ),
+            Known::list_matching(
+                api(client, scope),
+                ListParams::default().labels(log::FAILURES)
+            ),
             ServerStatus::fetch(client),
         );
         Self {
@@ -88,6 +95,7 @@ impl Snapshot {
             leases,
             syncs,
             netboot,
+            logs,
             server,
         }
     }
@@ -115,6 +123,8 @@ impl Snapshot {
             every.clone().fields(&named(netboot::NAME)),
         )
         .default_backoff();
+        let logs =
+            watcher(api(client, scope), every.clone().labels(log::FAILURES)).default_backoff();
         let configurations = watcher(api(client, scope), every).default_backoff();
         let updates = stream::select_all([
             clusters.map(Box::new).map(Update::Cluster).boxed(),
@@ -126,6 +136,7 @@ impl Snapshot {
             leases.map(Box::new).map(Update::Lease).boxed(),
             syncs.map(Box::new).map(Update::Sync).boxed(),
             netboot.map(Box::new).map(Update::Netboot).boxed(),
+            logs.map(Box::new).map(Update::Log).boxed(),
         ]);
         updates
             .scan(Self::default(), |snapshot, update| {
@@ -144,6 +155,7 @@ impl Snapshot {
             Update::Lease(item) => self.leases.apply(*item),
             Update::Sync(item) => self.syncs.apply(*item),
             Update::Netboot(item) => self.netboot.apply(*item),
+            Update::Log(item) => self.logs.apply(*item),
         }
     }
 
@@ -154,6 +166,16 @@ impl Snapshot {
             && self.leases.is_loaded()
             && self.syncs.is_loaded()
             && self.netboot.is_loaded()
+            && self.logs.is_loaded()
+    }
+
+    /// Returns the build log or the journal lines that belong to a message in a configuration's status.
+    pub fn log(&self, configuration: &NixosConfiguration, message: &str) -> Option<&str> {
+        let namespace = configuration.metadata.namespace.as_deref()?;
+        log::read(
+            self.logs.get(namespace, &log::secret_name(configuration))?,
+            message,
+        )
     }
 
     /// Returns each network boot service that is on, with the namespace of its machines.

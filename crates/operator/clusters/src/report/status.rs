@@ -4,6 +4,7 @@ mod build;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use nico_api::etcd_backup::LastBackup;
+use nico_api::explanation::Explanation;
 use nico_api::git_sync::Summary;
 use nico_api::kubernetes_cluster::{
     BlockerStatus, EtcdClusterStatus, Phase, Revision, Rollback, RolloutStatus, conditions as kind,
@@ -53,6 +54,9 @@ pub struct ClusterReport {
     pub namespace: String,
     /// Name of the cluster.
     pub name: String,
+    /// The state of the cluster in words.
+    #[serde(default)]
+    pub explanation: Explanation,
     /// Lifecycle phase. Absent until the operator has reconciled the cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub phase: Option<Phase>,
@@ -66,6 +70,9 @@ pub struct ClusterReport {
     /// The most recent revision that every node ran.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub revision: Option<Revision>,
+    /// The commit that the cluster should run. Absent until the Git source is resolved.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub desired_commit: Option<String>,
     /// The rollout that is in progress or has stopped.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rollout: Option<RolloutStatus>,
@@ -121,6 +128,9 @@ pub struct Concern {
 pub struct PlaneReport {
     /// Number of ready machines.
     pub ready: i32,
+    /// Number of machines that are ready, or are being updated while their Node is Ready.
+    #[serde(default)]
+    pub ready_nodes: i32,
     /// Number of machines that run the desired revision.
     pub updated: i32,
     /// Desired number of machines.
@@ -174,27 +184,55 @@ pub struct ConfigurationReport {
 impl ClusterReport {
     /// Returns all machines: control plane nodes, workers, and machines that are being removed.
     pub fn machines(&self) -> impl Iterator<Item = &MachineReport> {
-        let planes = [
-            &self.control_plane.machines,
-            &self.data_plane.machines,
-            &self.leaving,
-        ];
-        planes.into_iter().flatten()
+        self.members().chain(&self.leaving)
+    }
+
+    /// Returns the control plane nodes and the workers.
+    pub fn members(&self) -> impl Iterator<Item = &MachineReport> {
+        (self.control_plane.machines.iter()).chain(&self.data_plane.machines)
+    }
+
+    /// Returns the last commit that every node ran.
+    pub fn running(&self) -> Option<&str> {
+        self.revision.as_ref().map(|it| &*it.commit)
+    }
+
+    /// Returns the commit that the cluster should run.
+    pub fn target(&self) -> Option<&str> {
+        let rollout = self.rollout.as_ref().map(|it| &*it.target_commit);
+        rollout
+            .or(self.desired_commit.as_deref())
+            .or(self.running())
+    }
+
+    /// Returns the number of ready nodes, and of all nodes.
+    pub fn nodes(&self) -> (i32, i32) {
+        let (control_plane, workers) = (&self.control_plane, &self.data_plane);
+        (
+            control_plane.ready_nodes + workers.ready_nodes,
+            control_plane.total + workers.total,
+        )
     }
 
     /// Returns the cluster's state in one word. This is its phase, with these exceptions: `Pending`
-    /// if there is no status yet, `Unknown` if the workload cluster is unreachable, and `Paused` or
-    /// `Changing` if the phase is `Ready` but a change is paused or in progress.
+    /// if there is no status yet, `Unknown` if the workload cluster is unreachable, `Degraded` if a cluster
+    /// that has been ready has a node that is down, and `Paused` or `Changing` if a change is paused or in progress.
     pub fn state(&self) -> String {
         let is_paused = |concern: &Concern| {
             concern.condition == kind::ROLLING_OUT
                 && concern.reason == ClusterReason::Paused.as_str()
         };
+        let is_down = |it: &MachineReport| it.state == MachineState::NotReady;
         match self.phase {
             None => "Pending".to_owned(),
             Some(Phase::Ready | Phase::ControlPlaneReady) if self.silent => "Unknown".to_owned(),
             Some(Phase::Ready) if self.waits_for.iter().any(is_paused) => "Paused".to_owned(),
             Some(Phase::Ready) if !self.ready => "Changing".to_owned(),
+            Some(Phase::ControlPlaneReady | Phase::Provisioning)
+                if self.revision.is_some() && self.members().any(is_down) =>
+            {
+                "Degraded".to_owned()
+            }
             Some(phase) => format!("{phase:?}"),
         }
     }

@@ -1,17 +1,19 @@
 //! Renders reports as lines of text. This file has the phrases that they share. Performs no I/O.
 
+mod explanation;
 mod inventory;
 mod plan;
 mod status;
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::git_sync::{Severity, Summary};
-use nico_api::kubernetes_cluster::{Phase, Rollback};
+use nico_api::kubernetes_cluster::Phase;
 use nico_terminal::tree::{Line, Span, Tone, list};
 
 use super::status::ClusterReport;
 
 pub use crate::naming::short;
+pub use explanation::{MAX_NOTICES, tone as notice_tone};
 pub use inventory::of_inventory;
 pub use plan::of_plan;
 pub use status::of_status;
@@ -42,15 +44,6 @@ pub fn sync_tone(sync: &Summary) -> Tone {
         Severity::Waiting | Severity::Warning => Tone::Busy,
         Severity::Error => Tone::Bad,
     }
-}
-
-/// Describes the rollback of a cluster, and how it ends.
-pub fn rollback(cluster: &str, rollback: &Rollback) -> String {
-    format!(
-        "rollback: pinned to {} instead of {} until a newer commit arrives, or you run `nico rollback {cluster} --cancel`",
-        short(&rollback.commit),
-        short(&rollback.instead_of)
-    )
 }
 
 fn operator(absence: Option<&str>, width: usize) -> Vec<Line> {

@@ -11,8 +11,8 @@ use nico_api::{Machine, MachineSpec, labels};
 use nico_cluster_plan::plan::configuration::SSH_KEY;
 use nico_process::Command;
 use nico_ssh::{
-    ConnectError, Deadlines, FIND_ROOT_PROGRAM, HostKeys, NOT_ROOT, PublicKey, Session, connect,
-    encode, fingerprint, quote,
+    ConnectError, Credentials, Deadlines, FIND_ROOT_PROGRAM, HostKeys, NOT_ROOT, PublicKey,
+    Session, connect, encode, fingerprint, quote,
 };
 
 use super::{Destination, Fleet, SCRIPT_TIMEOUT};
@@ -108,6 +108,41 @@ impl Fleet {
         )
         .await;
         Ok(machine)
+    }
+
+    /// Logs in once with a password, and authorizes NICO's SSH key for root. The password is not stored.
+    ///
+    /// # Errors
+    /// If the host rejects the password, or the user cannot become root.
+    pub async fn authorize_with_password(
+        &self,
+        destination: &Destination,
+        password: &str,
+    ) -> Result<(), Error> {
+        let Destination { user, host, port } = destination;
+        let key = self.public_key().await?;
+        let mut target = self.access.target(&self.pending(host, *port)).await?;
+        target.user.clone_from(user);
+        target.credentials = Credentials::default().with_password(password.to_owned().into());
+        let session = match connect(&target, &Deadlines::default()).await {
+            Err(ConnectError::AuthenticationFailed { .. }) => {
+                return Err(Error::Refused(format!(
+                    "{host} does not accept this password for {user}; check it, and that the SSH server allows passwords"
+                )));
+            }
+            session => session?,
+        };
+        let command = format!("sh -s -- {}", quote(&key));
+        let output = session.run_as_root(&command, AUTHORIZE.as_bytes(), SCRIPT_TIMEOUT);
+        let output = output.await?;
+        session.close().await;
+        match output.success() {
+            true => Ok(()),
+            false => Err(Error::Refused(format!(
+                "cannot authorize NICO's SSH key on {host}: {}",
+                String::from_utf8_lossy(&output.stderr).trim()
+            ))),
+        }
     }
 
     async fn log_in(

@@ -36,6 +36,35 @@ pub enum Login {
     },
 }
 
+impl Login {
+    /// Returns a generated key for an SSH URL, and `None` for other URLs. Unlike [`Self::Key`] without host keys, this
+    /// never runs the user's `ssh`: the host key is `known_hosts`, or else must be trusted on this host already.
+    ///
+    /// # Errors
+    /// If the host key is unknown.
+    pub async fn deploy_key(
+        url: &GitUrl,
+        known_hosts: Option<&str>,
+    ) -> Result<Option<Self>, Error> {
+        let Some(server) = ssh_server(url).filter(|_| !url.is_file()) else {
+            return Ok(None);
+        };
+        let known_hosts = match known_hosts {
+            Some(given) => format!("{given}\n"),
+            None => known_host_keys(&server).await.ok_or_else(|| {
+                Error::Refused(format!(
+                    "the SSH host key of {server} is unknown; enter the line that `ssh-keygen -F {server}` prints on a \
+                     machine that has connected to it"
+                ))
+            })?,
+        };
+        Ok(Some(Self::Key {
+            private_key: None,
+            known_hosts: Some(known_hosts),
+        }))
+    }
+}
+
 /// A generated SSH key that the user has to authorize on the Git server.
 pub struct DeployKey {
     /// The public key, in OpenSSH format.

@@ -84,6 +84,18 @@ pub struct Outcome {
     pub repository: RepositoryState,
 }
 
+/// Returns the flake references of nixpkgs and disko: those in the environment, or else the current releases.
+pub fn default_inputs() -> (String, String) {
+    let input = |variable: &str, default: &str| {
+        let given = std::env::var(variable).ok().filter(|it| !it.is_empty());
+        given.unwrap_or(default.to_owned())
+    };
+    (
+        input("NICO_INIT_NIXPKGS", NIXPKGS),
+        input("NICO_INIT_DISKO", DISKO),
+    )
+}
+
 /// Returns the URL with which the operator reads `directory` itself.
 pub fn file_url(directory: &Path) -> String {
     let url = format!("file://{}", directory.display());

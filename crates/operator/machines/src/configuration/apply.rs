@@ -14,6 +14,7 @@ mod copying;
 mod evaluating;
 mod installing;
 mod locking;
+pub(super) mod logs;
 mod reporting;
 mod sessions;
 mod space;
@@ -357,7 +358,7 @@ impl Run<'_> {
         let is_rolled_back = matches!(error, StepError::RolledBack(_));
         let failure = Failure {
             reason,
-            message: self.redactor.redact(&message),
+            message: self.store_log(&message, error.log()).await,
             category: if self.is_permanent_failure(error) {
                 Category::InvalidInput
             } else {

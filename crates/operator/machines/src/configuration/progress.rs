@@ -94,9 +94,13 @@ impl Progress {
         now: Timestamp,
     ) {
         let previous = self.status.last_attempt.take();
+        let commit = Some(desired.commit.to_string());
+        let seconds = previous.iter().find(|it| it.commit == commit);
+        let seconds = seconds.map(|it| it.seconds.clone()).unwrap_or_default();
         let same = previous.filter(|it| it.input_hash.as_ref() == Some(&desired.input_hash));
         self.status.last_attempt = Some(Attempt {
-            commit: Some(desired.commit.to_string()),
+            commit,
+            seconds,
             started_at: Some(Time(started_at)),
             failures: Some(i64::from(failures)),
             rollbacks: same.and_then(|it| it.rollbacks),
@@ -308,6 +312,7 @@ impl Progress {
                 }
             }
         }
+        steps::record_times(&mut self.status, Some(now));
     }
 
     /// Records the system that the host is currently running. Does not set `lastAppliedTime`, because
@@ -329,6 +334,7 @@ impl Progress {
             self.set(kind, ConditionStatus::True, success_reason(kind), "", now);
         }
         self.status.staged = Some(staged);
+        steps::record_times(&mut self.status, None);
         self.awaiting_activation(now);
     }
 

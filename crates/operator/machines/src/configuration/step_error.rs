@@ -11,6 +11,7 @@ use nico_runtime::category::{Categorized, Category};
 use nico_runtime::causes::chain;
 use nico_ssh::ConnectError;
 
+use super::apply::logs::Log;
 use super::delivery::DeliveryError;
 use super::full_disk::Shortage;
 use super::host_errors;
@@ -95,6 +96,20 @@ pub(super) enum StepError {
 }
 
 impl StepError {
+    /// Returns the build log or the journal lines in the error's message.
+    pub(super) fn log(&self) -> Option<Log<'_>> {
+        match self {
+            Self::Nix(error) => error
+                .build_log()
+                .map(|(text, summary)| Log { text, summary }),
+            Self::RolledBack(record) | Self::NotActivated(record) | Self::NeedsReboot(record) => {
+                Log::of(record)
+            }
+            Self::NotInstalled { cause, .. } | Self::Unfinished { cause, .. } => cause.log(),
+            _ => None,
+        }
+    }
+
     /// Returns the condition reason for this error in `step`.
     pub(super) fn reason(&self, step: Step) -> ConfigurationReason {
         match self {

@@ -1,4 +1,5 @@
-//! Parses the log of `nix-store --realise` for progress and for the error of a failed build.
+//! Parses the log of `nix-store --realise` for progress, for the error of a failed build, and for the end of a
+//! successful one.
 //!
 //! Nix lists its planned work in `printMissing` (`src/libmain/shared.cc`), and then prints a line
 //! when it starts each build or download.
@@ -27,6 +28,8 @@ pub(super) struct BuildLog {
     builds: Count,
     downloads: Count,
     messages: VecDeque<String>,
+    /// The last lines, which have at most [`BYTES`], and their size.
+    tail: (VecDeque<String>, usize),
     /// Whether the following indented lines belong to a discarded message.
     is_skipping: bool,
 }
@@ -41,6 +44,7 @@ impl BuildLog {
     /// Parses a line and returns the new progress message, if it changed.
     pub(super) fn read(&mut self, line: &str) -> Option<String> {
         let line = printable(line);
+        self.append_to_tail(&line);
         if let Some(number) = announced(&line, "derivation", "will be built") {
             (self.builds.announced, self.is_skipping) = (number, true);
         } else if let Some(number) = announced(&line, "path", "will be fetched") {
@@ -59,6 +63,22 @@ impl BuildLog {
     /// Returns the last messages, without path lists and follow-up errors.
     pub(super) fn error(&self) -> String {
         abridge(Vec::from(self.messages.clone()).join("\n"), BYTES)
+    }
+
+    /// Returns the last lines, or `None` if nothing had to be built or downloaded.
+    pub(super) fn tail(self) -> Option<String> {
+        (self.builds.started + self.downloads.started > 0)
+            .then(|| Vec::from(self.tail.0).join("\n"))
+    }
+
+    /// Drops only whole lines, because a part of a secret could not be redacted.
+    fn append_to_tail(&mut self, line: &str) {
+        let (lines, bytes) = &mut self.tail;
+        lines.push_back(line.to_owned());
+        *bytes += line.len() + 1;
+        while let Some(first) = lines.pop_front_if(|_| *bytes > BYTES) {
+            *bytes -= first.len() + 1;
+        }
     }
 
     fn keep(&mut self, line: String) {
@@ -95,6 +115,29 @@ impl Count {
             self.announced.max(self.started)
         )
     }
+}
+
+/// Returns Nix's own message in the text of [`BuildLog::error`], without the builder's output that precedes it or
+/// that it quotes. Nix writes last, and names the derivation that failed before it gives up on the whole build.
+pub(super) fn own_error(text: &str) -> String {
+    let lines = Vec::from_iter(text.lines());
+    let is_error = |line: &&str| line.starts_with("error:");
+    let names_derivation =
+        |line: &&str| is_error(line) && line.contains(".drv'") && !line.contains("build of ");
+    let start = lines.iter().rposition(names_derivation);
+    let Some(start) = start.or_else(|| lines.iter().rposition(is_error)) else {
+        return String::new();
+    };
+    let is_about_log = |line: &str| {
+        line.starts_with('>')
+            || line.ends_with(" log lines:")
+            || line.starts_with("For full logs")
+            || line.starts_with("nix log ")
+    };
+    let rest = lines[start + 1..].iter().copied();
+    let rest = rest.take_while(|it| it.starts_with(' '));
+    let rest = rest.filter(|it| !is_about_log(it.trim_start()));
+    Vec::from_iter([lines[start].trim_end_matches(';')].into_iter().chain(rest)).join("\n")
 }
 
 /// Parses the count in "these 3 paths will be fetched" or "this path will be fetched".
@@ -141,6 +184,31 @@ mod tests {
             ["downloading k3s-1.33, 1 of 1", "building etc, 1 of 2"]
         );
         assert_eq!(error, "");
+    }
+
+    #[test]
+    fn the_own_error_of_nix_has_no_word_of_the_builder() {
+        let quoted = "\n       Last 2 log lines:\n       > error: private\n       For full logs, run:\n         nix log a";
+        for (own, end) in [
+            (
+                "error: builder for '/nix/store/a-probe.drv' failed with exit code 1",
+                "",
+            ),
+            (
+                "error: Cannot build '/nix/store/a-probe.drv'.\n       Reason: builder failed.",
+                quoted,
+            ),
+            (
+                "error: hash mismatch in '/nix/store/a-src.drv':\n   got: b",
+                "\nerror: build of 'c.drv' failed",
+            ),
+            ("error: the group 'nixbld' does not exist", ""),
+        ] {
+            assert_eq!(
+                own_error(&format!("private\nerror: private\n{own}{end}")),
+                own
+            );
+        }
     }
 
     #[test]

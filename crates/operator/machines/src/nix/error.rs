@@ -4,6 +4,7 @@ use nico_api::reason::ConfigurationReason;
 use nico_process::ProgramError;
 use nico_runtime::category::{Categorized, Category};
 
+use super::build_log::own_error;
 use super::inputs::{advice, is_access_denied};
 use super::setup;
 use super::store::FullDisk;
@@ -179,6 +180,22 @@ impl NixError {
             | Self::InputAccess(_)
             | Self::Agent(_)
             | Self::Bridge(_) => None,
+        }
+    }
+
+    /// Returns the output of a failed build, and Nix's own error in it.
+    pub(crate) fn build_log(&self) -> Option<(&str, String)> {
+        match self {
+            Self::RemoteBuild { tail, .. }
+            | Self::Build {
+                source: ProgramError::Failed { tail, .. },
+                ..
+            } => Some((tail, own_error(tail))),
+            // A build that was killed ends with the builder's words, not with those of Nix.
+            Self::Build { source, .. } => Some((source.tail(), String::new())),
+            Self::OperatorDiskFull { cause, .. } => Some((cause, String::new())),
+            Self::DiskLayout(error) => error.build_log(),
+            _ => None,
         }
     }
 

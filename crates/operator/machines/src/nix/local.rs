@@ -92,7 +92,7 @@ impl Nix {
     }
 
     /// Builds a derivation and protects the result from the garbage collector for as long as
-    /// the link `root` exists.
+    /// the link `root` exists. Also returns the end of the log, if anything was built.
     ///
     /// Uses `nix-store --realise`, because the `nix build` syntax for building a derivation by its
     /// path differs between Nix releases.
@@ -105,7 +105,7 @@ impl Nix {
         root: &Path,
         redactor: &Redactor,
         progress_sender: &ProgressSender,
-    ) -> Result<StorePath, NixError> {
+    ) -> Result<(StorePath, Option<String>), NixError> {
         let _permit = acquire(&self.builds).await;
         let started = Instant::now();
         let _writing = Writing::begin(&*self.store, vec![derivation.to_string()]);
@@ -143,7 +143,7 @@ impl Nix {
             })?;
         let built = store_path("build", built.to_string_lossy().as_bytes())?;
         self.store.built(&built);
-        Ok(built)
+        Ok((built, log.tail()))
     }
 
     /// Builds a disko script like [`build`](Self::build).
@@ -158,7 +158,8 @@ impl Nix {
         progress_sender: &ProgressSender,
     ) -> Result<StorePath, NixError> {
         let built = self.build(derivation, root, redactor, progress_sender);
-        (built.await).map_err(|error| NixError::DiskLayout(Box::new(error)))
+        let built = built.await.map(|(script, _)| script);
+        built.map_err(|error| NixError::DiskLayout(Box::new(error)))
     }
 
     /// Returns the path that a derivation will produce, without building it.

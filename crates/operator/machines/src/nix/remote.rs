@@ -22,7 +22,7 @@ pub(super) const ROOT: &str = "/nix/var/nix/gcroots/nio-built";
 const LINE_BYTES: usize = 64 * 1024;
 
 impl Nix {
-    /// Copies the closure of a derivation to a host and builds it there.
+    /// Copies the closure of a derivation to a host and builds it there, like [`build`](Self::build).
     ///
     /// # Errors
     /// [`NixError::Copy`], [`NixError::RemoteBuild`], [`NixError::Session`].
@@ -33,7 +33,7 @@ impl Nix {
         session: &Session,
         redactor: &Redactor,
         progress_sender: &ProgressSender,
-    ) -> Result<StorePath, NixError> {
+    ) -> Result<(StorePath, Option<String>), NixError> {
         self.copy_derivation(derivation, destination, session, redactor)
             .await?;
         let started = Instant::now();
@@ -73,6 +73,6 @@ impl Nix {
                 tail: log.error(),
             });
         }
-        store_path("build", &output.stdout)
+        Ok((store_path("build", &output.stdout)?, log.tail()))
     }
 }

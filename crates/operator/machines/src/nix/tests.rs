@@ -213,7 +213,7 @@ async fn an_output_is_evaluated_and_built_and_kept_while_its_root_exists() {
     assert!(derivation.as_str().ends_with("-system.drv"), "{derivation}");
     let root = fixture.directory.path().join("root");
     let redactor = Redactor::default();
-    let system = fixture
+    let (system, log) = fixture
         .nix
         .build(
             &derivation,
@@ -224,6 +224,7 @@ async fn an_output_is_evaluated_and_built_and_kept_while_its_root_exists() {
         .await
         .unwrap();
     assert_eq!(fixture.read(&system), "system\n");
+    assert!(log.unwrap().contains("-system.drv'..."));
     assert_eq!(
         std::fs::read_link(&root).unwrap(),
         Path::new(system.as_str())

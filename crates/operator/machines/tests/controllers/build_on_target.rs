@@ -1,5 +1,8 @@
 //! Tests a sandbox host that builds its own system from a derivation that the operator evaluated.
 
+use k8s_openapi::api::core::v1::Secret;
+use kube::Api;
+use nico_api::log;
 use nico_api::nixos_configuration::conditions::BUILT;
 use nico_machines::configuration::BuildOn;
 use serde_json::json;
@@ -25,6 +28,14 @@ async fn a_host_builds_its_own_system_and_reports_build_errors() {
     let system = status.system_path.unwrap();
     assert_eq!(lab.on_host("readlink -f /run/current-system"), system);
     assert_eq!(lab.activations(), ["one"]);
+    let secrets = Api::<Secret>::default_namespaced(cluster.client.clone());
+    let name = log::build_secret_name(&cluster.configurations().get("web").await.unwrap());
+    let secret = secrets.get(&name).await.unwrap();
+    let (built, stored) = log::read_build(&secret).unwrap();
+    assert!(
+        built == system && stored.contains("building '"),
+        "{built}: {stored}"
+    );
     let on_operator = cluster.base_path().join("store").join(&system[1..]);
     assert!(!on_operator.exists(), "the operator built {system}");
 
@@ -35,6 +46,9 @@ async fn a_host_builds_its_own_system_and_reports_build_errors() {
     cluster.repository.commit();
     let failed = cluster.wait_for_reason("web", "BuildFailed").await;
     let text = message(&failed, BUILT);
-    assert!(text.contains("no such luck"), "{text}");
+    assert!(!text.contains("no such luck"), "{text}");
+    let secret = secrets.get(&log::secret_name(&failed)).await.unwrap();
+    let stored = log::read(&secret, &text).unwrap();
+    assert!(stored.contains("no such luck"), "{stored}");
     assert_eq!(lab.activations().len(), 1);
 }

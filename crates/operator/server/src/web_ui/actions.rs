@@ -21,6 +21,7 @@ use nico_runtime::causes::chain;
 use nico_runtime::events::Events;
 
 use super::components::path;
+use super::creation::{self, Creation};
 use super::draft::Draft;
 use super::error::RequestError;
 use super::session::Session;
@@ -99,6 +100,14 @@ pub(super) async fn on_add(form: Submission) -> Response {
     form.answer("/ui/add", &[], result).await
 }
 
+pub(super) async fn on_repository(form: Submission) -> Response {
+    let result = match form.fields.field("action") {
+        "download" => form.download_repository(),
+        _ => form.create_repository().await,
+    };
+    form.answer("/ui/repository", &[], result).await
+}
+
 pub(super) async fn on_access(Extension(address): Extension<IpAddr>, form: Submission) -> Response {
     let result = form.change_access(address).await;
     form.answer("/ui/access", &["revoke", "end"], result).await
@@ -118,6 +127,12 @@ pub(super) async fn on_sync(
 
 fn redirect(path: &str) -> Response {
     Redirect::to(path).into_response()
+}
+
+fn attachment(file: &str, media_type: &str, content: impl IntoResponse) -> Response {
+    let file = format!("attachment; filename=\"{file}\"");
+    let headers = [(CONTENT_TYPE, media_type), (CONTENT_DISPOSITION, &file)];
+    (headers, content).into_response()
 }
 
 impl Submission {
@@ -292,13 +307,18 @@ impl Submission {
         let destination = self.fields.field("address").parse::<Destination>();
         let destination = destination.map_err(|why| Error::Refused(why.to_owned()))?;
         let fleet = open_fleet(&self.ui, &self.session, "default").await?;
+        if let Some(password) = self.fields.0.get("password").filter(|it| !it.is_empty()) {
+            fleet
+                .authorize_with_password(&destination, password)
+                .await?;
+        }
         let machine = match fleet
             .add(&destination, None, &WITHOUT_OWN_SSH.map(str::to_owned))
             .await
         {
             Err(Error::Program { .. }) => Err(Error::Refused(format!(
-                "{} does not accept NICO's SSH key for root. Run `nico machines add` in a terminal, which uses your own \
-                 SSH access, or authorize this key on the host: {}",
+                "{} does not accept NICO's SSH key for root. Enter a password, run `nico machines add` in a terminal, \
+                 which uses your own SSH access, or authorize this key on the host: {}",
                 destination.host,
                 fleet.public_key().await?
             ))),
@@ -311,6 +331,25 @@ impl Submission {
             true => redirect("/ui/"),
             false => redirect(&path("machines", "default", &machine.name_any())),
         })
+    }
+
+    async fn create_repository(&self) -> Result<Response, RequestError> {
+        let fleet = open_fleet(&self.ui, &self.session, creation::NAMESPACE).await?;
+        creation::start(&self.ui, fleet, &self.fields).await?;
+        Ok(redirect("/ui/repository"))
+    }
+
+    fn download_repository(&self) -> Result<Response, RequestError> {
+        let Creation::Done(created) = self.ui.creation.borrow().clone() else {
+            let why = "the server no longer has the repository; create it again";
+            return Err(Error::Refused(why.to_owned()).into());
+        };
+        let file = format!("{}.tar", creation::DIRECTORY);
+        Ok(attachment(
+            &file,
+            "application/x-tar",
+            created.archive.clone(),
+        ))
     }
 
     async fn change_cluster(&self, namespace: &str, name: &str) -> Result<Response, RequestError> {
@@ -352,13 +391,8 @@ impl Submission {
             }
             "kubeconfig" => {
                 let cluster = api.get(name).await?;
-                let file = format!("attachment; filename=\"{name}.kubeconfig\"");
-                let headers = [
-                    (CONTENT_TYPE, "application/yaml"),
-                    (CONTENT_DISPOSITION, &*file),
-                ];
-                response =
-                    (headers, kubeconfig::fetch(&ui.client, &cluster).await?).into_response();
+                let text = kubeconfig::fetch(&ui.client, &cluster).await?;
+                response = attachment(&format!("{name}.kubeconfig"), "application/yaml", text);
                 (
                     cluster,
                     "KubeconfigDownloaded",
@@ -493,7 +527,8 @@ pub(super) async fn plan_removal(
     let sync = syncs.iter().find(has_it);
     if let Some(sync) = sync {
         return Err(Error::Refused(format!(
-            "cannot remove {name}: it is still in Git, so the next sync would create it again; remove it from {}/ and push first",
+            "{name} is still in Git, so the next sync would create it again. First delete its Machine from {}/, take its name \
+             out of the cluster's manifest there, and push. The machine then leaves its cluster, and you can remove it here",
             sync.spec.path.trim_end_matches('/')
         )));
     }

@@ -17,6 +17,15 @@ impl Render for Text<'_> {
     }
 }
 
+/// Renders untrusted text whose commands are in backticks.
+pub(super) fn prose(text: &str) -> Markup {
+    html! {
+        @for (index, part) in text.split('`').enumerate() {
+            @if index % 2 == 1 { code { (Text(part)) } } @else { (Text(part)) }
+        }
+    }
+}
+
 /// Returns the URL path of an object's view. `kinds` is `machines` or `clusters`.
 pub(super) fn path(kinds: &str, namespace: &str, name: &str) -> String {
     printable(&format!("/ui/{kinds}/{namespace}/{name}"))

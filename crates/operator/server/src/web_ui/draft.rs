@@ -7,7 +7,7 @@ use axum::http::Uri;
 use nico_enrolment::Error;
 
 /// Fields by name. Those of a pending machine are named `FIELD:NAMESPACE/MACHINE`.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Draft(pub(super) BTreeMap<String, String>);
 
 impl Draft {

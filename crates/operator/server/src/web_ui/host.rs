@@ -3,11 +3,9 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::Secret;
-use kube::Api;
-use kube::api::ListParams;
+use nico_api::log;
 use nico_enrolment::Error;
-use nico_process::Redactor;
+use nico_runtime::redaction;
 use nico_terminal::text::abridge;
 
 use super::actions::open_fleet;
@@ -56,24 +54,21 @@ pub(super) struct Host<'a> {
 impl Host<'_> {
     /// Returns the last lines of the journal, newest first, without the values of the namespace's Secrets.
     pub(super) async fn journal(&mut self, unit: &str) -> Result<Vec<String>, Error> {
-        let mut script = format!(
-            "journalctl --boot --reverse --no-pager --no-hostname --quiet --lines={JOURNAL_LINES}"
-        );
-        if !unit.is_empty() {
-            script = format!("{script} --unit={}", nico_ssh::quote(unit));
-        }
+        let selection = match unit {
+            "" => format!("--lines={}", JOURNAL_LINES * 20),
+            unit => format!("--lines={JOURNAL_LINES} --unit={}", nico_ssh::quote(unit)),
+        };
+        let script =
+            format!("journalctl --boot --reverse --no-pager --no-hostname --quiet {selection}");
         let journal = self.run(&script).await?;
-        let secrets: Api<Secret> = Api::namespaced(self.ui.client.clone(), self.namespace);
-        let mut redactor = Redactor::default();
-        for secret in secrets.list(&ListParams::default()).await? {
-            for value in secret.data.unwrap_or_default().values() {
-                redactor.add(&String::from_utf8_lossy(&value.0));
-            }
-        }
-        let lines = journal.lines().take(JOURNAL_LINES);
-        Ok(lines
-            .map(|it| abridge(redactor.redact_log_line(it), MAX_LINE_BYTES))
-            .collect())
+        let redactor = redaction::of_namespace(&self.ui.client, self.namespace, log::LABEL).await?;
+        let lines = journal
+            .lines()
+            .filter(|it| !unit.is_empty() || !is_about_login(it));
+        let lines = lines
+            .take(JOURNAL_LINES)
+            .map(|it| redactor.redact_log_line(it));
+        Ok(lines.map(|it| abridge(it, MAX_LINE_BYTES)).collect())
     }
 
     /// Returns the generations, newest first.
@@ -114,6 +109,70 @@ impl Host<'_> {
                 program: format!("a command on {}", self.name),
                 said: String::from_utf8_lossy(&output.stderr).trim().to_owned(),
             }),
+        }
+    }
+}
+
+/// Whether a journal line only records the start or the end of an SSH session. NICO's probes open one every minute.
+fn is_about_login(line: &str) -> bool {
+    const SSHD: [&str; 5] = [
+        "Accepted publickey",
+        "pam_unix(sshd:session)",
+        "Received disconnect",
+        "Disconnected from user",
+        "Connection closed by",
+    ];
+    const SYSTEMD: [&str; 5] = [
+        "New session",
+        "Removed session",
+        "Session ",
+        "session-",
+        "Started Session",
+    ];
+    let (source, message) = line.split_once("]: ").unwrap_or_default();
+    let starts = match source
+        .rsplit(' ')
+        .next()
+        .and_then(|it| it.split('[').next())
+    {
+        Some("sshd" | "sshd-session") => SSHD,
+        Some("systemd" | "systemd-logind") => SYSTEMD,
+        _ => return false,
+    };
+    starts.iter().any(|it| message.starts_with(it)) && !message.contains("[preauth]")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_successful_logins_are_left_out_of_the_journal() {
+        for (line, is_left_out) in [
+            (
+                "sshd-session[7]: Accepted publickey for root from 10.0.0.1 port 5 ssh2",
+                true,
+            ),
+            ("systemd-logind[3]: New session 4 of user root.", true),
+            (
+                "systemd[1]: session-4.scope: Deactivated successfully.",
+                true,
+            ),
+            (
+                "sshd[7]: Connection closed by authenticating user root 10.0.0.9 port 5 [preauth]",
+                false,
+            ),
+            (
+                "systemd[1]: k3s.service: Failed with result 'exit-code'.",
+                false,
+            ),
+            ("k3s[9]: Session expired", false),
+        ] {
+            assert_eq!(
+                is_about_login(&format!("Jan 15 07:59:41 {line}")),
+                is_left_out,
+                "{line}"
+            );
         }
     }
 }

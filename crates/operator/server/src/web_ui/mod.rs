@@ -2,18 +2,17 @@
 //!
 //! - [`state`]: the cache of watched objects; [`login`], [`session`]: authentication and CSRF protection
 //! - [`route`]: maps a path to one of the [`views`], which are built from [`layout`] and [`components`]
-//! - [`lane`]: a machine's position in a rollout; [`cause`]: the cause in an error message
 //! - [`revisions`], [`repository`]: what commits contain; [`host`]: a machine's journal and generations
 //! - [`live`]: server-sent events; [`actions`], [`accept`]: form handlers; [`draft`]: their fields; [`error`]: error pages
+//! - [`creation`]: the first repository
 
 mod accept;
 mod actions;
-mod cause;
 mod components;
+mod creation;
 mod draft;
 mod error;
 mod host;
-mod lane;
 mod layout;
 mod live;
 mod login;
@@ -71,6 +70,10 @@ pub(crate) fn router(
         .route("/ui/live.js", get(script))
         .route("/ui/logo.svg", get(logo))
         .route("/ui/add", get(route::show).post(actions::on_add))
+        .route(
+            "/ui/repository",
+            get(route::show).post(actions::on_repository),
+        )
         .route("/ui/access", get(route::show).post(actions::on_access))
         .route("/ui/login/{token}", get(login::offer).post(login::log_in))
         .route("/ui/logout", post(login::log_out))

@@ -15,11 +15,15 @@ use tempfile::TempDir;
 /// Maximum length in bytes of an author's name and of a subject.
 const MAX_LINE_BYTES: usize = 200;
 
-/// The author and the first line of the message of a commit.
+/// Maximum length in bytes of the rest of a commit's message.
+const MAX_BODY_BYTES: usize = 1000;
+
+/// The author and the message of a commit.
 #[derive(Clone)]
 pub(super) struct Commit {
     pub(super) author: String,
     pub(super) subject: String,
+    pub(super) body: String,
 }
 
 /// A temporary repository with some commits of a cluster.
@@ -100,13 +104,14 @@ impl Repository {
 
     pub(super) async fn commit(&self, id: &CommitId) -> Option<Commit> {
         let log = self
-            .run(&["log", "-1", "--format=%an%n%s", id.as_str(), "--"])
+            .run(&["log", "-1", "--format=%an%n%s%n%b", id.as_str(), "--"])
             .await
             .ok()?;
-        let mut lines = log.lines().map(|it| abridge(it.to_owned(), MAX_LINE_BYTES));
+        let mut parts = log.splitn(3, '\n').map(|it| it.trim().to_owned());
         Some(Commit {
-            author: lines.next()?,
-            subject: lines.next()?,
+            author: abridge(parts.next()?, MAX_LINE_BYTES),
+            subject: abridge(parts.next()?, MAX_LINE_BYTES),
+            body: abridge(parts.next().unwrap_or_default(), MAX_BODY_BYTES),
         })
     }
 

@@ -7,17 +7,18 @@ use axum::extract::State;
 use axum::http::Uri;
 use axum::response::{Html, IntoResponse, Response};
 use jiff::Timestamp;
+use k8s_openapi::api::core::v1::Secret;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
-use maud::html;
-use nico_api::{EtcdBackup, Machine};
+use maud::{Markup, html};
+use nico_api::{EtcdBackup, Machine, log};
 use nico_clusters::report::{backups, plan_report, read, text};
 use nico_enrolment::Error;
 use nico_git::CommitId;
 use nico_runtime::causes::chain;
 use nico_terminal::tree::Tone;
 
-use super::components::notice;
+use super::components::{count, notice, prose};
 use super::draft::Draft;
 use super::error::RequestError;
 use super::host::{Connection, Host};
@@ -26,7 +27,7 @@ use super::repository::Repository;
 use super::session::Session;
 use super::state::WebUi;
 use super::views::{Observation, Reports};
-use super::{actions, revisions};
+use super::{actions, creation, revisions};
 
 /// When a live view is rendered again.
 pub(super) enum Refresh {
@@ -38,10 +39,10 @@ pub(super) enum Refresh {
 
 pub(super) fn refresh(path: &str) -> Refresh {
     match segments(path)[..] {
-        ["ui", "machines", _, _, "journal"] | ["ui", "clusters", _, _, "backups"] => {
-            Refresh::Every(Duration::from_secs(2))
-        }
-        ["ui", "machines", _, _, "generations"] | ["ui", "clusters", _, _, "plan"] => {
+        ["ui", "machines", _, _, "journal"]
+        | ["ui", "clusters", _, _, "backups"]
+        | ["ui", "repository"] => Refresh::Every(Duration::from_secs(2)),
+        ["ui", "machines", _, _, "generations" | "build"] | ["ui", "clusters", _, _, "plan"] => {
             Refresh::Every(Duration::from_secs(15))
         }
         // A confirmation must not change while the user reads it.
@@ -101,7 +102,7 @@ pub(super) async fn view(
     draft: &Draft,
     connection: &mut Connection,
 ) -> Result<View, RequestError> {
-    let observation = Observation::of(ui.snapshot().await, Timestamp::now());
+    let observation = Observation::of(ui.snapshot().await, session, Timestamp::now());
     let revisions = ui.revisions.borrow().clone();
     let reports = Reports::new(&observation, &revisions, &ui.settings, session, draft);
     let segments = segments(path);
@@ -115,6 +116,12 @@ pub(super) async fn view(
         ["ui", "clusters"] => Some(reports.clusters()),
         ["ui", "machines"] => Some(reports.machines()),
         ["ui", "add"] => session.require_admin().map(|()| Some(reports.add()))?,
+        ["ui", "repository"] => {
+            session.require_admin()?;
+            let state = ui.creation.borrow().clone();
+            let is_possible = creation::is_possible(&observation.snapshot);
+            Some(reports.creation(is_possible.then_some(&state)))
+        }
         ["ui", "log"] => {
             let only_warnings = draft.field("only") == "warnings";
             Some(reports.log(&ui.log(|it| it.is_warning || !only_warnings)))
@@ -152,12 +159,28 @@ pub(super) async fn view(
         .operator
         .iter()
         .filter(|_| server.failure.is_none());
-    let warnings = server
-        .problems()
+    let problems = server
+        .failure
+        .iter()
         .chain(absence)
         .chain(&observation.status.unread);
-    view.notices = html! { @for warning in warnings { (notice(Tone::Plain, &text::sentence(warning), &html! {})) } };
+    view.notices = html! { @for problem in problems { (notice(Tone::Plain, &text::sentence(problem), &html! {})) } };
+    if segments == ["ui"] {
+        view.body = html! { (view.body) div.stack { (server_warnings(&server.warnings)) } };
+    }
     Ok(view)
+}
+
+/// Renders the problems that do not stop the server, folded away.
+fn server_warnings(warnings: &[String]) -> Markup {
+    html! {
+        @if !warnings.is_empty() {
+            details.card.warnings {
+                summary.top { "The server has " (count(warnings.len(), "warning")) }
+                ul.rows { @for warning in warnings { li { (prose(&text::sentence(warning))) } } }
+            }
+        }
+    }
 }
 
 async fn machine(
@@ -196,6 +219,14 @@ async fn machine(
             Some(reports.journal(entry, &host.journal(reports.draft.field("unit")).await))
         }
         ["generations"] => Some(reports.generations(entry, &host.generations().await)),
+        ["build"] => {
+            let secrets: Api<Secret> = Api::namespaced(ui.client.clone(), namespace);
+            let secret = match reports.configuration(namespace, name) {
+                Some(it) => secrets.get_opt(&log::build_secret_name(it)).await?,
+                None => None,
+            };
+            Some(reports.build_log(entry, secret.as_ref().and_then(log::read_build)))
+        }
         ["reboot"] => Some(reports.confirm_reboot(entry)),
         ["remove"] => Some(reports.confirm_removal(
             entry,
@@ -220,7 +251,13 @@ async fn cluster(
         reports.session.require_admin()?;
     }
     Ok(match rest {
-        [] => Some(cluster.rollout()),
+        [] => {
+            if cluster.awaits_comparison() {
+                // Another cluster may have its turn. The next update of the view tries again.
+                revisions::compare(ui, cluster.object).ok();
+            }
+            Some(cluster.rollout())
+        }
         ["history"] => Some(cluster.history()),
         ["backups"] => {
             let api: Api<EtcdBackup> = Api::namespaced(ui.client.clone(), namespace);

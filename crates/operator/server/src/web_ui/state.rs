@@ -14,6 +14,7 @@ use nico_runtime::server_status::ServerStatus;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use super::creation::Creation;
 use super::revisions::Revisions;
 use crate::access::Manager;
 use crate::sessions::Sessions;
@@ -30,6 +31,7 @@ pub(super) struct WebUi {
     pub(super) sessions: Arc<Sessions>,
     pub(super) access: Arc<Manager>,
     pub(super) revisions: watch::Sender<Revisions>,
+    pub(super) creation: watch::Sender<Creation>,
     pub(super) settings: nico_clusters::Settings,
     pub(super) cache: watch::Receiver<Cache>,
 }
@@ -86,6 +88,7 @@ impl WebUi {
             sessions: access.sessions.clone(),
             access,
             revisions: watch::Sender::default(),
+            creation: watch::Sender::default(),
             client,
             settings,
             cache,

@@ -6,7 +6,7 @@
 mod api_server;
 pub(crate) mod flux;
 mod network;
-mod nico;
+pub(crate) mod nico;
 mod nodes;
 mod platform;
 mod storage;

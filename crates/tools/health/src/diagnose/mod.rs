@@ -108,7 +108,17 @@ fn ordered(issues: &[Issue], causes: &Causes, shown: &BTreeSet<usize>) -> Vec<Ve
         let severity = family.iter().map(|place| issues[*place].severity).max();
         let layer = family.iter().map(|place| issues[*place].layer).min();
         let many = Reverse(family.len());
-        (Reverse(severity), layer, many, issues[*root].object.clone())
+        // A stopped rollout or a lost quorum is the likeliest cause of whatever else fails in that cluster.
+        let is_other = family
+            .iter()
+            .all(|place| issues[*place].object.kind != "KubernetesCluster");
+        (
+            Reverse(severity),
+            is_other,
+            layer,
+            many,
+            issues[*root].object.clone(),
+        )
     });
     for (root, family) in &mut families {
         family.sort_by_cached_key(|place| {

@@ -1,6 +1,5 @@
 //! The objects of NICO, as far as their health goes.
 
-use jiff::Timestamp;
 use nico_api::kubernetes_cluster::conditions::ETCD_HEALTHY;
 use nico_api::labels;
 use nico_api::reason::{ClusterReason, ConfigurationReason as Reason};
@@ -60,8 +59,6 @@ pub struct NicoStatus {
     pub conditions: Vec<Condition>,
     /// Whether a configuration is on the machine.
     pub has_configuration: bool,
-    /// What a rollout does.
-    pub rollout: Option<Rollout>,
     /// The reasons for which a cluster's changes are waiting.
     #[serde(deserialize_with = "null_is_default")]
     pub blockers: Vec<Blocker>,
@@ -114,23 +111,6 @@ pub struct EtcdMember {
     pub learner: bool,
     /// Whether the member is healthy.
     pub healthy: bool,
-}
-
-/// What a rollout does.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct Rollout {
-    /// In words.
-    pub message: Option<String>,
-    /// Machines that are done.
-    pub updated: i64,
-    /// All machines.
-    pub total: i64,
-    /// When it began.
-    pub started_at: Option<Timestamp>,
-    /// Machines on which it failed; always empty in the status of an older operator.
-    #[serde(deserialize_with = "null_is_default")]
-    pub failed: Vec<String>,
 }
 
 impl<P> Object<P, NicoStatus> {

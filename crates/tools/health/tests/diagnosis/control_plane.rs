@@ -3,7 +3,7 @@
 use nico_health::issue::Severity::{self, Critical, Warning};
 use serde_json::{Value, json};
 
-use crate::fixture::{ago, cases, issues_of};
+use crate::fixture::{ago, issues_of};
 
 fn condition(kind: &str, status: &str, reason: &str, seconds: i64) -> Value {
     json!({"type": kind, "status": status, "reason": reason, "lastTransitionTime": ago(seconds)})
@@ -118,23 +118,4 @@ fn a_degraded_etcd_is_a_warning_unless_the_members_own_change_explains_it() {
     }
     let idle = cluster(&[condition("EtcdHealthy", "False", "EtcdDegraded", 60)]);
     assert_eq!(verdict(idle).map(|(severity, _)| severity), Some(Warning));
-}
-
-#[test]
-fn a_lost_quorum_names_the_unreachable_control_planes_and_the_guide() {
-    let mut cases = cases().into_iter();
-    let case = cases
-        .find(|case| case.name == "cluster-etcd-quorum-lost")
-        .expect("a world");
-    let issue = &case.judge(&case.world(), &[]).issues[0];
-    assert_eq!(
-        issue.message,
-        "etcd has lost its quorum: 1 of 3 voting members are healthy; unreachable control plane \
-         nodes: cp-2 (TimedOut), cp-3 (TimedOut)"
-    );
-    assert!(
-        issue
-            .fix
-            .contains("\"Lost etcd quorum\" in docs/guide/troubleshooting.md")
-    );
 }

@@ -5,6 +5,11 @@ issues:
 - critical machine-not-reachable Machine default/cp-2 because KubernetesCluster default/home
 - critical machine-not-reachable Machine default/cp-3 because KubernetesCluster default/home
 - critical machine-not-reachable Machine default/w-1
+server:
+  clusters:
+  - namespace: default
+    cluster: home
+    notices: [{level: error, reason: EtcdQuorumLost, what: etcd has lost its quorum, machines: [cp-2, cp-3]}]
 ---
 apiVersion: nico.homystack.com/v1alpha1
 kind: KubernetesCluster

@@ -3,6 +3,11 @@ now: '2026-03-01T12:00:00Z'
 issues:
 - critical cluster-not-ready KubernetesCluster default/down
 - warning cluster-not-ready KubernetesCluster default/waits
+server:
+  clusters:
+  - namespace: default
+    cluster: waits
+    notices: [{level: warning, reason: DrainBlocked, what: the drain of node-1 is blocked}]
 ---
 apiVersion: nico.homystack.com/v1alpha1
 kind: KubernetesCluster

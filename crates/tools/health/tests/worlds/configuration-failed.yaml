@@ -1,8 +1,13 @@
 about: 'A bad commit: it does not build, and the cluster stands still.'
 now: '2026-03-01T12:00:00Z'
 issues:
-- critical configuration-failed NixosConfiguration default/prod-node-1
-- critical cluster-not-ready KubernetesCluster default/prod because NixosConfiguration default/prod-node-1
+- critical cluster-not-ready KubernetesCluster default/prod
+- critical configuration-failed NixosConfiguration default/prod-node-1 because KubernetesCluster default/prod
+server:
+  clusters:
+  - namespace: default
+    cluster: prod
+    notices: [{level: error, reason: BuildFailed, what: commit a failed to build for node-1, machines: [node-1]}]
 ---
 apiVersion: nio.homystack.com/v1alpha1
 kind: Machine

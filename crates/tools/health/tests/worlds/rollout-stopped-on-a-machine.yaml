@@ -1,10 +1,18 @@
-about: Two rollouts that stopped. The status has the failed machines, and the messages begin with others.
+about: Two rollouts that stopped. Only one was stopped by the machine that is away.
 now: '2026-03-01T12:00:00Z'
 issues:
 - critical machine-not-reachable Machine default/b-2
 - critical cluster-not-ready KubernetesCluster default/machine-away because Machine default/b-2
 - critical cluster-not-ready KubernetesCluster default/bad-commit
 - critical machine-not-reachable Machine default/a-2
+server:
+  clusters:
+  - namespace: default
+    cluster: bad-commit
+    notices: [{level: error, reason: RolledBack, what: commit a failed to activate on a-1, machines: [a-1]}]
+  - namespace: default
+    cluster: machine-away
+    notices: [{level: error, reason: NodeFailed, what: commit a failed the health check on b-2, machines: [b-2]}]
 ---
 apiVersion: nico.homystack.com/v1alpha1
 kind: KubernetesCluster

@@ -1,6 +1,6 @@
 # A fake for the flakes of nixpkgs and disko. Modules are evaluated against the options in ./nixpkgs,
-# and their settings for k3s, the virtual IP, SSH and /etc become a system for a sandbox host. The
-# sandbox copies its own flake to ./sandbox.
+# and their settings for k3s, the virtual IP, SSH, /etc and the activation become a system for a sandbox
+# host. The sandbox copies its own flake to ./sandbox.
 {
   outputs =
     { self }:
@@ -8,14 +8,17 @@
       platform = import ./sandbox/platform.nix;
       package = (import ./sandbox/package.nix { inherit platform; }).k3s "1.33.1+k3s1";
 
-      # Runs the module's own script. The sandbox host has the shell and keepalived in /usr.
+      # The sandbox host has the shell and keepalived in /usr, and its own k3s.
+      pkgs = self.legacyPackages.${platform};
+      command = builtins.replaceStrings [ pkgs.runtimeShell "${pkgs.k3s}" ] [ "/bin/sh" "${package}" ];
+
+      # Runs the module's own script.
       virtualIP = service: {
         inherit (service) wantedBy;
         text =
           let
             inherit (service) environment serviceConfig;
             variables = map (name: "${name}=${environment.${name}}") (builtins.attrNames environment);
-            command = builtins.replaceStrings [ self.legacyPackages.${platform}.runtimeShell ] [ "/bin/sh" ];
           in
           ''
             [Service]
@@ -48,6 +51,7 @@
               [ " ${toString k3s.extraFlags} --token-file" "[Service]\nExecStop=/bin/sh -c '${services.k3s.preStop}'\n" ];
           k3sUnits = builtins.mapAttrs (_: unit: unit // { text = withFlags unit.text; }) service.units;
           inherit (config.systemd) services;
+          scripts = builtins.attrValues config.system.activationScripts;
         in
         import ./sandbox/system.nix { inherit platform; } {
           name = config.networking.hostName;
@@ -58,7 +62,10 @@
             ${if config.time.timeZone != null then "timezone" else null} = "${config.time.timeZone}\n";
           };
           # Like NixOS, this replaces the declared keys and leaves those in root's home directory.
-          activation = "install -D -m 0444 ${builtins.head keyFiles} /etc/ssh/authorized_keys.d/root";
+          activation = ''
+            install -D -m 0444 ${builtins.head keyFiles} /etc/ssh/authorized_keys.d/root
+            ${builtins.concatStringsSep "\n" (map (script: command (script.text or script)) scripts)}
+          '';
         };
     in
     {

@@ -106,14 +106,14 @@ pub(super) fn judge(planner: &mut Planner<'_>) {
     planner.push(machine, step);
 }
 
-/// Removes the previous specs once the rollout has ended.
+/// Removes the previous specs, and the failures of earlier rollouts, once the rollout has ended.
 pub(super) fn end_watch(planner: &mut Planner<'_>) {
     let cluster = &planner.cluster;
     if cluster.nodes.iter().any(|it| it.stage.is_part_of_rollout()) || has_suspect(cluster) {
         return;
     }
-    for machine in cluster.that(|it| is_watched(it) && it.machine.is_up_to_date()) {
-        if !has_move(planner, machine) {
+    for machine in cluster.that(|it| it.stage == Stage::Current && it.machine.is_up_to_date()) {
+        if machine.annotations.has_records() && !has_move(planner, machine) {
             planner.push(machine, Move::ForgetPrevious);
         }
     }

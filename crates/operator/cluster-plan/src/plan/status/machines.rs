@@ -181,7 +181,16 @@ impl Report<'_> {
             .filter(|member| self.counts_as_ready(member) && !is_down)
             .map(|member| member.machine.to_string())
             .collect();
+        let in_progress = &self.assessment.rollout.in_progress;
+        let is_up_during_update = |it: &&MachineState| {
+            let works = it.api_problem().or(it.component_problem()).is_none();
+            let is_up = it.node == NodeState::Ready && it.is_fresh && works;
+            is_up && !it.is_ready() && in_progress.contains(&it.machine)
+        };
         PlaneStatus {
+            ready_nodes: Some(
+                count(ready.iter()) + count(self.members(role).filter(is_up_during_update)),
+            ),
             ready: count(ready.iter()),
             total: i32::try_from(plane.desired_count).unwrap_or(i32::MAX),
             updated: count(self.members(role).filter(|member| member.is_up_to_date())),

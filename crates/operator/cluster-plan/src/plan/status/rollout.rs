@@ -10,6 +10,7 @@ use nico_api::reason::ClusterReason as Reason;
 use super::{ConditionState, Report, count};
 use crate::plan::drift;
 use crate::plan::history::{last_status, rollout_so_far};
+use crate::plan::readiness::MachineState;
 use crate::plan::rollout::{Order, RETRY_HINT, RolloutPlan, State};
 
 impl Report<'_> {
@@ -91,12 +92,15 @@ impl Report<'_> {
         let members = &self.assessment.members;
         let decided = step.order.as_ref().map(|order| order.first);
         let before = continued.as_ref().and_then(|last| last.order);
+        let is_changed = |it: &&MachineState| !it.is_up_to_date() && !it.keeps_its_system();
         Some(RolloutStatus {
             target_commit: revision.commit,
             target_hash: revision.configuration_hash,
             order: decided.or(before),
             updated: count(members.iter().filter(|member| member.is_current())),
             total: count(members.iter()),
+            changed: (continued.as_ref().and_then(|last| last.changed))
+                .or(decided.map(|_| count(members.iter().filter(is_changed)))),
             current: step.in_progress.iter().map(ToString::to_string).collect(),
             failed: failed(step),
             started_at: continued

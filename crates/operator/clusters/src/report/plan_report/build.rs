@@ -38,6 +38,7 @@ pub fn of(observed: &Observed, intervals: &Intervals, now: Timestamp) -> PlanRep
         api: None,
         namespace: observed.cluster.namespace().unwrap_or_default(),
         name: observed.name(),
+        explanation: None,
         target: None,
         order: None,
         state: PlanState::Deleting,
@@ -86,9 +87,6 @@ pub fn of(observed: &Observed, intervals: &Intervals, now: Timestamp) -> PlanRep
     if observed.cluster.is_paused() && report.state != PlanState::Paused {
         let paused = "the cluster is paused: no further update is started";
         report.remarks.push(paused.to_owned());
-    }
-    if let State::Failed { machine, failure } = &assessment.rollout.state {
-        report.remarks.push(failure.describe(machine));
     }
     report.remarks.extend(caveats(observed));
     report.steps = steps;

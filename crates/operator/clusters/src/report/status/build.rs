@@ -4,6 +4,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::condition;
+use nico_api::explanation::Explanation;
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, Phase, conditions as kind};
 use nico_api::reason::ClusterReason;
 use nico_api::{GitSync, KubernetesCluster};
@@ -11,7 +12,9 @@ use nico_api::{GitSync, KubernetesCluster};
 use crate::role::Role;
 
 use crate::report::activity;
-use crate::report::machine_state::{self};
+use crate::report::explanation::Subject;
+use crate::report::lane::Lane;
+use crate::report::machine_state;
 use crate::report::members::ClusterInputs;
 use crate::report::snapshot::Snapshot;
 
@@ -39,20 +42,17 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster) -> ClusterReport
     let status = cluster.status.clone().unwrap_or_default();
     let ready = condition::find(&status.conditions, kind::READY);
     let is_current = status.observed_generation == cluster.metadata.generation;
-    let inputs = ClusterInputs {
-        snapshot,
-        cluster,
-        status: &status,
-    };
+    let inputs = ClusterInputs::new(snapshot, cluster, &status);
     let (control_plane, data_plane) = (
         inputs.plane(Role::ControlPlane, &status.selected_control_plane_machines),
         inputs.plane(Role::Worker, &status.selected_data_plane_machines),
     );
-    let shown: Vec<String> = [&control_plane, &data_plane]
+    let shown = [&control_plane, &data_plane]
         .into_iter()
         .flat_map(|plane| plane.machines.iter().map(|machine| machine.name.clone()))
         .collect();
-    ClusterReport {
+    let mut report = ClusterReport {
+        explanation: Explanation::default(),
         namespace: cluster.namespace().unwrap_or_default(),
         name: cluster.name_any(),
         phase: match cluster.metadata.deletion_timestamp {
@@ -63,19 +63,33 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster) -> ClusterReport
         silent: machine_state::is_unreachable(&status),
         since: ready.map(|ready| ready.last_transition_time.clone()),
         revision: status.revision.clone(),
+        desired_commit: status.history.first().map(|it| it.commit.clone()),
         rollout: status.rollout.clone().filter(|_| is_rolling_out(&status)),
         rollback: status.rollback.clone(),
         blockers: status.blockers.clone(),
         distribution: status.distribution.clone(),
         etcd: status.etcd.clone(),
         last_backup: status.last_backup.clone(),
-        activity: activity::summary(inputs.configurations()),
+        activity: activity::summary(inputs.configurations.values().copied()),
         waits_for: concerns(&status),
         warnings: warnings(&status),
         leaving: inputs.leaving(&shown),
         control_plane,
         data_plane,
-    }
+    };
+    let target = report.target().unwrap_or_default();
+    let lanes = report.machines().map(|machine| {
+        let configuration = inputs.configurations.get(&*machine.name);
+        Lane::of(machine, configuration.copied(), target)
+    });
+    let subject = Subject {
+        snapshot,
+        cluster,
+        report: &report,
+        lanes: lanes.collect(),
+    };
+    report.explanation = subject.explain();
+    report
 }
 
 /// The messages of the conditions that need attention although the cluster works.

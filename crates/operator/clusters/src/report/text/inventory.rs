@@ -4,6 +4,7 @@ use nico_terminal::tree::{Branch, Line, Span, Tone, list, set};
 
 use crate::report::inventory::Inventory;
 
+use super::explanation::of_explanations;
 use super::{api, faint, operator, unread};
 
 /// Renders the table of `nico machines`.
@@ -25,18 +26,27 @@ pub fn of_inventory(report: &Inventory, with_namespaces: bool, width: usize) -> 
                 (&*machine.address).into(),
                 (&*machine.hardware).into(),
             ],
-            notes: faint(&machine.reasons),
+            notes: faint(if machine.is_explained {
+                &[]
+            } else {
+                &machine.reasons
+            }),
             branches: vec![],
         })
         .collect();
-    let mut lines = match rows.is_empty() {
+    let mut lines = of_explanations(&report.clusters, width);
+    lines.extend(match rows.is_empty() {
         true => list("", &["No machines were found.".into()], width),
         false => set(
             &["NAME", "STATE", "CLUSTER", "ADDRESS", "HARDWARE"],
             &rows,
             width,
         ),
-    };
+    });
+    for cluster in report.clusters.iter().filter(|it| it.in_progress) {
+        let activity = format!("{}: {}", cluster.cluster, cluster.activity);
+        lines.extend(list("", &[activity.as_str().into()], width));
+    }
     lines.extend(unread(&report.unread, width));
     lines.extend(operator(report.operator.as_deref(), width));
     for problem in &report.netboot {

@@ -2,13 +2,14 @@
 
 use nico_terminal::tree::{Line, Span, Tone, list};
 
-use crate::report::plan_report::{PlanReport, StepReport};
+use crate::report::plan_report::{PlanReport, PlanState, StepReport};
 
+use super::explanation::of_explanations;
 use super::{plain, sentence, short};
 
 /// Renders the output of `nico plan`.
 pub fn of_plan(report: &PlanReport, width: usize) -> Vec<Line> {
-    let mut lines = vec![];
+    let mut lines = of_explanations(&report.explanation, width);
     let mut print = |tone, text: String| lines.extend(list("", &[Span::new(tone, text)], width));
     print(
         Tone::Strong,
@@ -24,15 +25,29 @@ pub fn of_plan(report: &PlanReport, width: usize) -> Vec<Line> {
     if let Some(order) = &report.order {
         print(Tone::Plain, sentence(&order.describe()));
     }
-    print(report.state.tone(), sentence(report.state.describe()));
-    if !report.waits_for.is_empty() {
+    let activity = report.explanation.iter().find(|it| it.in_progress);
+    let activity = activity
+        .filter(|_| report.state != PlanState::Settled)
+        .map(|it| it.activity.clone());
+    print(
+        report.state.tone(),
+        activity.unwrap_or_else(|| sentence(report.state.describe())),
+    );
+    let is_new = |text: &&String| {
+        !report
+            .explanation
+            .iter()
+            .any(|it| it.repeats(text) || it.notices.iter().any(|it| text.ends_with(&it.what)))
+    };
+    let waits = Vec::from_iter(report.waits_for.iter().filter(is_new));
+    if !waits.is_empty() {
         print(Tone::Plain, "Waiting for:".to_owned());
         let with_reason =
             |text: &String| match report.blockers.iter().find(|it| it.message == *text) {
                 Some(blocker) => format!("{text} ({})", blocker.reason),
                 None => text.clone(),
             };
-        let waits = Vec::from_iter(report.waits_for.iter().map(with_reason));
+        let waits = Vec::from_iter(waits.into_iter().map(with_reason));
         lines.extend(list("  ", &plain(&waits), width));
     }
     let mut print = |tone, text: String| lines.extend(list("", &[Span::new(tone, text)], width));

@@ -2,17 +2,15 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
-use nico_api::kubernetes_cluster::{Change, conditions};
-use nico_api::reason::ClusterReason;
+use nico_api::explanation::Explanation;
+use nico_api::git_sync::Summary;
+use nico_api::kubernetes_cluster::Change;
 use nico_terminal::tree::{Branch, Line, Span, Tone, list, set};
 
-use crate::report::status::{
-    ClusterReport, Concern, ConfigurationReport, MachineReport, StatusReport,
-};
+use crate::report::status::{ClusterReport, MachineReport, StatusReport};
 
-use super::{
-    age, api, cluster_tone, faint, operator, plain, rollback, short, sync_name, sync_tone, unread,
-};
+use super::explanation::of_explanations;
+use super::{age, api, cluster_tone, faint, operator, plain, short, sync_name, sync_tone, unread};
 
 /// Renders the output of `nico status`.
 pub fn of_status(report: &StatusReport, width: usize) -> Vec<Line> {
@@ -24,14 +22,10 @@ pub fn of_status(report: &StatusReport, width: usize) -> Vec<Line> {
         .collect();
     // These lines come first, because `--watch` cuts off what does not fit the terminal.
     let mut lines = operator(report.server_failure.as_deref(), width);
-    for warning in &report.server_warnings {
-        let text = format!("Server warning: {warning}");
-        lines.extend(list("", &[Span::new(Tone::Busy, text)], width));
-    }
+    let explanations = Vec::from_iter(report.clusters.iter().map(|it| &it.explanation));
+    lines.extend(of_explanations(explanations.iter().copied(), width));
     for sync in &report.syncs {
-        let text = format!("Git sync {}: {}", sync_name(sync), sync.headline);
-        lines.extend(list("", &[Span::new(sync_tone(sync), text)], width));
-        lines.extend(list("  ", &plain(&sync.details), width));
+        lines.extend(of_sync(sync, &explanations, width));
     }
     if !roots.is_empty() {
         lines.extend(set(&["NAME", "STATE", "REVISION", "SINCE"], &roots, width));
@@ -40,55 +34,36 @@ pub fn of_status(report: &StatusReport, width: usize) -> Vec<Line> {
     }
     lines.extend(unread(&report.unread, width));
     lines.extend(operator(report.operator.as_deref(), width));
+    for warning in &report.server_warnings {
+        let text = format!("Server warning: {warning}");
+        lines.extend(list("", &[Span::new(Tone::Busy, text)], width));
+    }
     lines.extend(api(report.api.as_deref(), width));
     lines
 }
 
+/// Renders the state of a Git sync, without the details that the notices of clusters have.
+fn of_sync(sync: &Summary, explanations: &[&Explanation], width: usize) -> Vec<Line> {
+    let mut details = sync.details.clone();
+    details.retain(|detail| !explanations.iter().any(|it| it.repeats(detail)));
+    let text = format!("Git sync {}: {}", sync_name(sync), sync.headline);
+    let headline = Some(Span::new(sync_tone(sync), text));
+    let headline = headline.filter(|_| !explanations.iter().any(|it| it.repeats(&sync.headline)));
+    [
+        list("", headline.as_slice(), width),
+        list("  ", &plain(&details), width),
+    ]
+    .concat()
+}
+
 fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
-    let revision = cluster
-        .revision
-        .as_ref()
-        .map_or("-", |revision| short(&revision.commit));
-    let pin = cluster.rollback.iter();
-    let pin = pin.map(|it| Span::new(Tone::Busy, rollback(&cluster.name, it)));
-    let (failures, concerns): (Vec<_>, Vec<_>) =
-        (cluster.waits_for.iter()).partition(|it| it.reason == ClusterReason::NodeFailed.as_str());
-    // The cause of a failure comes first, without the progress that the next line shows.
-    let cause = |concern: &Concern| {
-        let message = cluster.rollout.as_ref().and_then(|it| it.message.clone());
-        let message = message
-            .filter(|it| concern.message.ends_with(it))
-            .unwrap_or_else(|| concern.message.clone());
-        note(
-            &Concern {
-                message,
-                ..concern.clone()
-            },
-            now,
-        )
-    };
-    let mut notes: Vec<Span> = failures.into_iter().map(cause).chain(pin).collect();
-    if let Some(rollout) = &cluster.rollout {
-        let since = rollout
-            .started_at
-            .as_ref()
-            .map(|started| format!(", started {} ago", age(started.0, now)));
-        notes.push(Span::new(
-            Tone::Plain,
-            format!(
-                "rollout of {}: {} of {} nodes updated{}",
-                short(&rollout.target_commit),
-                rollout.updated,
-                rollout.total,
-                since.unwrap_or_default()
-            ),
-        ));
-    }
-    notes.extend(cluster.activity.iter().map(|it| Span::new(Tone::Busy, it)));
-    notes.extend(concerns.into_iter().map(|concern| note(concern, now)));
+    let revision = cluster.running().map_or("-", short);
+    let explanation = &cluster.explanation;
+    let is_busy = explanation.in_progress || !cluster.ready && explanation.notices.is_empty();
+    let mut notes = Vec::from_iter(is_busy.then(|| Span::new(Tone::Plain, &explanation.activity)));
     let warnings = cluster.warnings.iter();
     notes.extend(warnings.map(|it| Span::new(Tone::Busy, format!("warning: {it}"))));
-    // The condition messages include the blockers of a rollout, but not those of a reboot.
+    // The activity names the blockers of a rollout, but not those of a reboot.
     let reboots = cluster
         .blockers
         .iter()
@@ -105,13 +80,13 @@ fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
     .into_iter()
     .filter(|(_, plane, _)| plane.total > 0 || !plane.machines.is_empty())
     .map(|(name, plane, note)| {
-        let is_healthy = plane.ready == plane.total;
+        let is_healthy = plane.ready_nodes == plane.total;
         Branch {
             name: name.into(),
             cells: vec![
                 Span::new(
                     if is_healthy { Tone::Good } else { Tone::Busy },
-                    format!("{}/{} ready", plane.ready, plane.total),
+                    format!("{}/{} ready", plane.ready_nodes, plane.total),
                 ),
                 Span::new(
                     Tone::Plain,
@@ -119,14 +94,14 @@ fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
                 ),
             ],
             notes: faint(note.as_slice()),
-            branches: machines(&plane.machines, now),
+            branches: machines(&plane.machines, explanation, now),
         }
     });
     let mut branches: Vec<Branch> = planes.collect();
     if !cluster.leaving.is_empty() {
         branches.push(Branch {
             name: "leaving".into(),
-            branches: machines(&cluster.leaving, now),
+            branches: machines(&cluster.leaving, explanation, now),
             ..Branch::default()
         });
     }
@@ -169,65 +144,35 @@ fn distribution(cluster: &ClusterReport, now: Timestamp) -> Option<String> {
     Some(text)
 }
 
-fn note(concern: &Concern, now: Timestamp) -> Span {
-    const STUCK: [ClusterReason; 6] = [
-        ClusterReason::EtcdQuorumLost,
-        ClusterReason::NodeFailed,
-        ClusterReason::VersionChangeRefused,
-        ClusterReason::DrainBlocked,
-        ClusterReason::ConfigurationFailed,
-        ClusterReason::JoinFailed,
-    ];
-    let is_stuck = STUCK.iter().any(|reason| concern.reason == reason.as_str());
-    let tone = match concern.condition.as_str() {
-        _ if is_stuck => Tone::Bad,
-        conditions::PAUSED => Tone::Busy,
-        _ => Tone::Faint,
-    };
-    let Concern {
-        condition, reason, ..
-    } = concern;
-    // Join the lines to keep the note short. The full output of a failed tool is shown under its
-    // NixosConfiguration.
-    let text = format!(
-        "{condition} {reason} for {}: {}",
-        age(concern.since.0, now),
-        concern.message.replace('\n', " ")
-    );
-    Span::new(tone, text)
-}
-
-fn machines(machines: &[MachineReport], now: Timestamp) -> Vec<Branch> {
-    machines
-        .iter()
-        .map(|machine| Branch {
+/// Renders machines. Those that a notice names get no notes, so that their cause appears once.
+fn machines(machines: &[MachineReport], explanation: &Explanation, now: Timestamp) -> Vec<Branch> {
+    let branch = |machine: &MachineReport| {
+        let notes = |notes: &[String]| match explanation.covers(&machine.name) {
+            true => vec![],
+            false => faint(notes),
+        };
+        let configuration = machine.configuration.iter().map(|it| Branch {
+            name: (&*it.name).into(),
+            cells: vec![
+                (&*it.state).into(),
+                short(&it.revision).into(),
+                since(it.since.as_ref(), now),
+            ],
+            notes: notes(it.waits_for.as_slice()),
+            branches: vec![],
+        });
+        Branch {
             name: (&*machine.name).into(),
             cells: vec![
                 Span::new(machine.state.tone(), format!("{:?}", machine.state)),
                 machine.revision.as_deref().map_or("-", short).into(),
                 since(machine.since.as_ref(), now),
             ],
-            notes: faint(&machine.waits_for),
-            branches: machine
-                .configuration
-                .iter()
-                .map(|configuration| configuration_branch(configuration, now))
-                .collect(),
-        })
-        .collect()
-}
-
-fn configuration_branch(configuration: &ConfigurationReport, now: Timestamp) -> Branch {
-    Branch {
-        name: (&*configuration.name).into(),
-        cells: vec![
-            (&*configuration.state).into(),
-            short(&configuration.revision).into(),
-            since(configuration.since.as_ref(), now),
-        ],
-        notes: faint(configuration.waits_for.as_slice()),
-        branches: vec![],
-    }
+            notes: notes(&machine.waits_for),
+            branches: configuration.collect(),
+        }
+    };
+    machines.iter().map(branch).collect()
 }
 
 fn since(since: Option<&Time>, now: Timestamp) -> Span {

@@ -70,9 +70,10 @@ impl Run<'_> {
             (&self.reconciler.nix, &self.redactor, &self.progress_sender);
         let root = |name| workspace.path().join(name);
         let built: Result<_, NixError> = async {
-            let system = nix
+            let (system, log) = nix
                 .build(&evaluated.derivation, &root("system"), redactor, progress)
                 .await?;
+            self.store_build_log(&system, log).await;
             let Some(layout) = &evaluated.disk_layout else {
                 return Ok((system, None));
             };
@@ -103,7 +104,7 @@ impl Run<'_> {
         let session = self.connect().await?;
         let destination = self.destination(&session, workspace).await?;
         let nix = &self.reconciler.nix;
-        let system = nix
+        let (system, log) = nix
             .build_on_host(
                 derivation,
                 &destination,
@@ -113,6 +114,7 @@ impl Run<'_> {
             )
             .await?;
         session.close().await;
+        self.store_build_log(&system, log).await;
         Ok(system)
     }
 }

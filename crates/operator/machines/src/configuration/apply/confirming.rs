@@ -8,6 +8,7 @@ use nico_api::names::StorePath;
 use super::super::delivery;
 use super::super::progress::Applied;
 use super::activating::HostRequest;
+use super::logs::Log;
 use super::sessions::RECONNECT;
 use super::{Run, StepError};
 use crate::nix::host::{self, HostState, Record, RecordState};
@@ -23,6 +24,9 @@ impl Run<'_> {
         let state = self.request_with_retry(session, &host_request).await?;
         self.check_state(&state)?;
         let mut applied = self.applied(system, &state)?;
+        if let Some((remark, record)) = applied.remark.as_mut().zip(self.confirmed_record(&state)) {
+            *remark = self.store_log(remark, Log::of(record)).await;
+        }
         self.unacknowledged = self
             .confirmed_record(&state)
             .map(|record| record.attempt.clone());

@@ -35,7 +35,7 @@ async fn build(fixture: &Fixture, output: &str) -> Result<(StorePath, PathBuf), 
     let root = fixture.directory.path().join(output);
     let (redactor, progress) = (Redactor::default(), ProgressSender::default());
     let system = fixture.nix.build(&derivation, &root, &redactor, &progress);
-    let system = system.await?;
+    let (system, _) = system.await?;
     Ok((system, root))
 }
 

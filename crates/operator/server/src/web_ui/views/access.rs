@@ -20,10 +20,10 @@ impl Reports<'_> {
             @for session in sessions {
                 tr {
                     td { code { (Text(&session.id)) } " " @if session.secret == own { (state(Tone::Busy, "This session")) } }
-                    td { (session.login.role.as_str()) }
-                    td { (Text(session.login.created_by.as_deref().unwrap_or_default())) }
-                    td { @if let Some(created) = session.created { (self.ago(created)) } }
-                    td { (until(session.expires)) }
+                    td data-label="Role" { (session.login.role.as_str()) }
+                    td data-label="Created by" { (Text(session.login.created_by.as_deref().unwrap_or_default())) }
+                    td data-label="Created" { @if let Some(created) = session.created { (self.ago(created)) } }
+                    td data-label="Expires" { (until(session.expires)) }
                     td.links { a href={ "/ui/access/end?name=" (encode(&session.id)) } { "End" } }
                 }
             }
@@ -34,10 +34,10 @@ impl Reports<'_> {
                 @let is_valid = current == State::Valid;
                 tr {
                     td { b { (Text(&kubeconfig.name)) } " " (state(if is_valid { Tone::Good } else { Tone::Plain }, &format!("{current:?}"))) }
-                    td { (kubeconfig.role.as_str()) }
-                    td { (Text(kubeconfig.created_by.as_deref().unwrap_or_default())) }
-                    td { (self.ago(kubeconfig.created)) }
-                    td { @if let Some(expires) = kubeconfig.expires.filter(|_| is_valid) { (until(expires)) } }
+                    td data-label="Role" { (kubeconfig.role.as_str()) }
+                    td data-label="Created by" { (Text(kubeconfig.created_by.as_deref().unwrap_or_default())) }
+                    td data-label="Created" { (self.ago(kubeconfig.created)) }
+                    td data-label="Expires" { @if let Some(expires) = kubeconfig.expires.filter(|_| is_valid) { (until(expires)) } }
                     td.links { @if is_valid { a href={ "/ui/access/revoke?name=" (encode(&kubeconfig.name)) } { "Revoke" } } }
                 }
             }

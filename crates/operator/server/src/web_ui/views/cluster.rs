@@ -3,14 +3,15 @@
 use maud::{Markup, html};
 use nico_api::KubernetesCluster;
 use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult, Phase};
+use nico_api::reason::ClusterReason;
+use nico_clusters::report::cause::Cause;
+use nico_clusters::report::lane::Lane;
 use nico_clusters::report::plan_report::PlanReport;
 use nico_clusters::report::status::ClusterReport;
 use nico_clusters::report::text::{age, cluster_tone, sentence};
 use nico_terminal::tree::Tone;
 
-use super::super::cause::Cause;
 use super::super::components::{Text, button, card, empty, fact, hash, link, path, state, tabs};
-use super::super::lane::Lane;
 use super::super::layout::{Section, View};
 use super::super::repository::{self, Commit};
 use super::super::revisions::Details;
@@ -41,12 +42,7 @@ impl Reports<'_> {
             lanes: vec![],
         };
         let target = cluster.target().unwrap_or_default();
-        let members = report
-            .control_plane
-            .machines
-            .iter()
-            .chain(&report.data_plane.machines);
-        cluster.lanes = members
+        cluster.lanes = (report.members())
             .map(|it| Lane::of(it, self.configuration(namespace, &it.name), target))
             .collect();
         Some(cluster)
@@ -71,14 +67,12 @@ impl<'a> Cluster<'a> {
 
     /// Returns the commit that the cluster should run.
     pub(super) fn target(&self) -> Option<&'a str> {
-        let rollout = self.report.rollout.as_ref().map(|it| &*it.target_commit);
-        let desired = self.entries().first().map(|it| &*it.commit);
-        rollout.or(desired).or(self.running())
+        self.report.target()
     }
 
     /// Returns the last commit that every node ran.
     pub(super) fn running(&self) -> Option<&'a str> {
-        self.report.revision.as_ref().map(|it| &*it.commit)
+        self.report.running()
     }
 
     pub(super) fn commit(&self, id: &str) -> Option<&'a Commit> {
@@ -93,15 +87,6 @@ impl<'a> Cluster<'a> {
         link("clusters", &self.report.namespace, &self.report.name)
     }
 
-    /// Returns the number of ready nodes, and of all nodes.
-    pub(super) fn nodes(&self) -> (i32, i32) {
-        let (control_plane, workers) = (&self.report.control_plane, &self.report.data_plane);
-        (
-            control_plane.ready + workers.ready,
-            control_plane.total + workers.total,
-        )
-    }
-
     /// Whether a rollout has stopped in a cluster that has worked before.
     pub(super) fn has_failed_rollout(&self) -> bool {
         self.report.phase == Some(Phase::Failed)
@@ -110,9 +95,14 @@ impl<'a> Cluster<'a> {
     }
 
     fn badge(&self) -> Markup {
-        match self.has_failed_rollout() {
-            true => state(Tone::Bad, "Rollout failed"),
-            false => state(cluster_tone(self.report), &self.report.state()),
+        let has =
+            |reason: &str| (self.report.explanation.notices.iter()).any(|it| it.reason == reason);
+        match self.report.state().as_str() {
+            _ if has(ClusterReason::EtcdQuorumLost.as_str()) => state(Tone::Bad, "Down"),
+            _ if self.has_failed_rollout() => state(Tone::Bad, "Rollout failed"),
+            "Ready" if self.report.rollback.is_some() => state(Tone::Busy, "Pinned"),
+            "ControlPlaneReady" => state(Tone::Busy, "Changing"),
+            word => state(cluster_tone(self.report), word),
         }
     }
 
@@ -145,14 +135,14 @@ impl<'a> Cluster<'a> {
 
     /// Renders the key figures.
     pub(super) fn facts(&self) -> Markup {
-        let (ready, total) = self.nodes();
+        let (ready, total) = self.report.nodes();
         html! {
             dl.figures {
                 (fact("Nodes", Some(if self.report.silent { "unknown".to_owned() } else { format!("{ready} of {total} ready") })))
                 (fact("Kubernetes", self.version()))
                 (fact("etcd", self.etcd()))
                 (fact("Last backup", self.report.last_backup.as_ref().map(|it| format!("{} ago", age(it.time.0, self.reports.now)))))
-                @if let Some(commit) = self.running() { div { dt { @if self.target() == Some(commit) { "Revision" } @else { "Previous revision" } } dd { (hash(commit)) } } }
+                @if let Some(commit) = self.running() { div { dt { "Deployed revision" } dd { (hash(commit)) } } }
             }
         }
     }
@@ -168,7 +158,7 @@ impl<'a> Cluster<'a> {
                     @if let Some(target) = self.target() {
                         p.commit { (hash(target)) " " @if let Some(commit) = commit { (Text(&commit.subject)) } }
                     }
-                    @if self.is_moving() { (self.bar()) small { (Text(&self.sentence())) } }
+                    @if self.is_moving() { (self.bar()) small { (Text(&self.report.explanation.activity)) } }
                 }
             }
         }
@@ -228,13 +218,16 @@ impl<'a> Cluster<'a> {
                 }
             }
         };
+        let mut waits = plan.waits_for.clone();
+        waits.retain(|it| !self.report.explanation.repeats(it));
         let body = html! {
+            div.stack { (self.notices(false, |_| true)) }
             section.card.hero {
                 h2 { (sentence(plan.state.describe())) }
                 @if let Some(target) = &plan.target { p.meta { "Desired revision: " (hash(&target.commit)) } }
                 @if let Some(order) = &plan.order { p.meta { (Text(&sentence(&order.describe()))) } }
             }
-            (list("Waiting for", &plan.waits_for))
+            (list("Waiting for", &waits))
             (card("Next steps", &more(plan.steps.len()), &steps))
             (list("Updated afterwards, in this order", &plan.later))
             (list("Notes", &plan.remarks))

@@ -7,6 +7,7 @@ use nico_api::nixos_configuration::conditions::{
 };
 use nico_api::reason::MachineReason;
 use nico_api::{Machine, NixosConfiguration, condition};
+use nico_clusters::plan::annotations::RolloutAnnotations;
 use nico_clusters::report::inventory::Entry;
 use nico_enrolment::{Error, manifests};
 use nico_terminal::tree::Tone;
@@ -18,7 +19,6 @@ use super::super::error::explain;
 use super::super::host::{Generation, JOURNAL_LINES};
 use super::super::layout::{Section, View};
 use super::super::state::EventRecord;
-use super::attention::advice;
 use super::{Reports, hardware, machines};
 
 impl Reports<'_> {
@@ -43,12 +43,17 @@ impl Reports<'_> {
                 details { summary { "YAML for Git" } pre { (Text(&manifests::yaml(machine))) } }
             }
         };
-        let tone = match entry.tone {
-            Tone::Bad => Tone::Bad,
-            _ => Tone::Busy,
-        };
+        let cluster = entry
+            .cluster
+            .as_ref()
+            .and_then(|it| self.cluster(&entry.namespace, it));
         let body = html! {
-            div.stack { @for reason in &entry.reasons { (self.problem(tone, reason, &advice(&entry.state))) } }
+            div.stack {
+                @match cluster.filter(|_| entry.is_explained) {
+                    Some(cluster) => { (cluster.notices(true, |it| it.machines.contains(&entry.name))) }
+                    None => { @for reason in &entry.reasons { (self.problem(entry, reason, &html! {})) } }
+                }
+            }
             div.stack { @if entry.state == MachineReason::HostKeyChanged.as_str() && self.session.is_admin() { (self.trust(entry)) } }
             div.stack { (hardware::figures(machine)) }
             div.columns {
@@ -79,12 +84,28 @@ impl Reports<'_> {
                 Ok(lines) if lines.is_empty() => { (empty("The journal has no entries for this boot and unit.")) }
                 Ok(lines) => {
                     table.journal { tbody { @for line in lines { tr { td { (Text(line)) } } } } }
-                    p.foot { small { "The last " (JOURNAL_LINES) " lines, newest first. The values of this namespace's Secrets are redacted." } }
+                    p.foot { small { "The last " (JOURNAL_LINES) " lines, newest first. Successful SSH logins appear only if you filter by a unit. The values of this namespace's Secrets are redacted." } }
                 }
                 Err(error) => { (unreadable(error)) }
             }
         };
         self.machine_view(entry, "/journal", &card("Journal", &filter, &lines))
+    }
+
+    /// `build` is the system that was last built for the machine, and the log of that build.
+    pub(in super::super) fn build_log(&self, entry: &Entry, build: Option<(&str, &str)>) -> View {
+        let body = match build {
+            Some((system, log)) => html! {
+                div.pad { pre { (Text(log)) } }
+                p.foot { small { "The end of the log of " code { (Text(system)) } ". A package that several machines share is built for one of them." } }
+            },
+            None => empty("No system has been built for this machine yet."),
+        };
+        self.machine_view(
+            entry,
+            "/build",
+            &card("Last successful build", &html! {}, &body),
+        )
     }
 
     pub(in super::super) fn generations(
@@ -130,6 +151,7 @@ impl Reports<'_> {
         let all = [
             ("", "Details"),
             ("/journal", "Journal"),
+            ("/build", "Build log"),
             ("/generations", "Generations"),
         ];
         let role = machines::role(entry);
@@ -197,11 +219,22 @@ impl Reports<'_> {
                 tr { td { (step.type_) } td { (state(tone(&step.status), &step.reason)) } td { small { (self.ago(step.last_transition_time.0)) } } }
             }
         };
-        let log = status.and_then(|it| it.last_attempt.as_ref()?.message.as_ref());
+        // A log belongs to a failed attempt, to the failure that stopped a rollout, or to a warning.
+        let messages = [
+            status.and_then(|it| it.last_attempt.as_ref()?.message.clone()),
+            RolloutAnnotations::without_previous(configuration)
+                .failure
+                .map(|it| it.message),
+            status.and_then(|it| it.remark.clone()),
+        ];
+        let log = messages
+            .iter()
+            .flatten()
+            .find_map(|it| self.snapshot.log(configuration, it));
         let body = html! {
             (table(&["Step", "State", "Since"], &rows))
-            @if let Some(log) = log.filter(|_| self.session.is_admin()) {
-                details.foot open { summary { "Log of the failed attempt" } pre { (Text(log)) } }
+            @if let Some(log) = log {
+                details.foot { summary { "Full log" } pre { (Text(log)) } }
             }
         };
         card(

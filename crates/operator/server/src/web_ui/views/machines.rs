@@ -2,11 +2,11 @@
 
 use maud::html;
 use nico_api::labels;
+use nico_clusters::report::cause::Cause;
 use nico_clusters::report::inventory::Entry;
 use nico_enrolment::acceptance::ROLE;
 use nico_terminal::text::abridge;
 
-use super::super::cause::Cause;
 use super::super::components::{Text, class, empty, encode, link, pages, state, table};
 use super::super::layout::{Section, View};
 use super::Reports;
@@ -32,7 +32,7 @@ impl Reports<'_> {
         );
         let is_selected = |it: &&Entry| match only {
             "" => true,
-            "not-ready" => !it.ready,
+            "not-ready" => !it.serves,
             group => class(it.tone) == group,
         };
         let selected = self.inventory.machines.iter().filter(is_selected);
@@ -48,7 +48,7 @@ impl Reports<'_> {
                     td { code { (Text(&machine.address)) } }
                     td { (Text(machine.cluster.as_deref().unwrap_or_default())) }
                     td { (Text(role(machine))) }
-                    td { (Text(self.system(machine))) }
+                    td { (Text(&self.system(machine))) }
                     td.wide { small { (Text(&machine.hardware)) } }
                 }
             }
@@ -82,11 +82,18 @@ impl Reports<'_> {
     }
 
     /// Returns the name and version of a machine's operating system, without its code name.
-    fn system(&self, entry: &Entry) -> &str {
+    fn system(&self, entry: &Entry) -> String {
         let machine = self.snapshot.machines.get(&entry.namespace, &entry.name);
-        let name = machine.and_then(|it| it.fact("os.name")?.as_str());
-        name.and_then(|it| it.split(" (").next())
-            .unwrap_or_default()
+        let fact = |name| {
+            machine
+                .and_then(|it| it.fact(name)?.as_str())
+                .unwrap_or_default()
+        };
+        let name = fact("os.name").split(" (").next().unwrap_or_default();
+        match fact("os.version") {
+            version if name.contains(version) => name.to_owned(),
+            version => format!("{name} {version}"),
+        }
     }
 
     /// Whether each word of a search occurs in a machine's row or labels, in any case.
@@ -103,7 +110,7 @@ impl Reports<'_> {
             &entry.state,
             &entry.hardware,
             &labels,
-            self.system(entry),
+            &self.system(entry),
         ];
         let text = fields.join(" ").to_lowercase();
         search

@@ -6,6 +6,7 @@ mod attention;
 mod backups;
 mod cluster;
 mod confirmations;
+mod creation;
 mod events;
 mod hardware;
 mod history;
@@ -20,19 +21,18 @@ mod setup;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 
 use jiff::Timestamp;
 use maud::{Markup, html};
 use nico_api::NixosConfiguration;
 use nico_clusters::Settings;
+use nico_clusters::report::cause::Cause;
 use nico_clusters::report::inventory::{self, Entry, Inventory};
-use nico_clusters::report::snapshot::Snapshot;
-use nico_clusters::report::status::{self, MachineReport, StatusReport};
-use nico_clusters::report::text::{age, short};
-use nico_terminal::tree::Tone;
+use nico_clusters::report::snapshot::{Known, Snapshot};
+use nico_clusters::report::status::{self, StatusReport};
+use nico_clusters::report::text::age;
 
-use super::cause::Cause;
 use super::components::Text;
 use super::draft::Draft;
 use super::revisions::Revisions;
@@ -64,50 +64,18 @@ pub(super) struct Reports<'a> {
 }
 
 impl Observation {
-    pub(super) fn of(snapshot: Snapshot, now: Timestamp) -> Self {
+    /// The snapshot was read with the server's own rights, so this is where other users lose the logs.
+    pub(super) fn of(mut snapshot: Snapshot, session: &Session, now: Timestamp) -> Self {
+        if !session.is_admin() {
+            snapshot.logs = Known::default();
+        }
         let status = status::report(&snapshot, now);
-        let mut inventory = inventory::report(&snapshot, &status);
-        count_serving_nodes_as_ready(&mut inventory, &snapshot, &status);
+        let inventory = inventory::report(&snapshot, &status);
         Self {
             snapshot,
             status,
             inventory,
         }
-    }
-}
-
-/// Marks a machine as ready while its Node is. A commit that cannot be staged has not touched the machine, so
-/// it is a problem of the cluster alone.
-fn count_serving_nodes_as_ready(
-    inventory: &mut Inventory,
-    snapshot: &Snapshot,
-    status: &StatusReport,
-) {
-    let mut serving: HashMap<(String, String), &MachineReport> = HashMap::new();
-    for cluster in status.clusters.iter().filter(|it| !it.silent) {
-        let object = snapshot.clusters.get(&cluster.namespace, &cluster.name);
-        let statuses = object.into_iter().flat_map(|it| &it.status);
-        let planes = statuses.flat_map(|it| it.control_plane.iter().chain(&it.data_plane));
-        let ready: HashSet<&String> = planes.flat_map(|it| &it.ready_machines).collect();
-        let members = cluster.machines().filter(|it| ready.contains(&it.name));
-        serving.extend(members.map(|it| ((cluster.namespace.clone(), it.name.clone()), it)));
-    }
-    for entry in &mut inventory.machines {
-        let member = serving.get(&(entry.namespace.clone(), entry.name.clone()));
-        let Some(configuration) = member.and_then(|it| it.configuration.as_ref()) else {
-            continue;
-        };
-        if entry.tone == Tone::Bad && entry.state == configuration.state && configuration.hold {
-            (entry.state, entry.tone) = ("Ready".to_owned(), Tone::Good);
-            entry.reasons = vec![format!(
-                "not changed: {} cannot be staged",
-                short(&configuration.revision)
-            )];
-        }
-        entry.ready |= entry.tone != Tone::Bad
-            && member.is_some_and(|it| {
-                entry.state == format!("{:?}", it.state) || entry.tone == Tone::Good
-            });
     }
 }
 
@@ -169,8 +137,8 @@ impl<'a> Reports<'a> {
         html! { p { (Text(&Cause::of(message).headline)) } (self.output(message)) }
     }
 
-    /// Renders the whole of a message with several lines, folded away. Only administrators get it, because it can
-    /// contain a build log or a journal.
+    /// Renders the whole of a message with several lines, folded away. Only administrators get it, because an
+    /// Event of an earlier release can contain a build log or a journal.
     fn output(&self, message: &str) -> Markup {
         html! {
             @if self.session.is_admin() && message.contains('\n') {

@@ -64,7 +64,7 @@ impl Reports<'_> {
 
     pub(super) fn summary(&self) -> Markup {
         let machines = &self.inventory.machines;
-        let ready = machines.iter().filter(|it| it.ready).count();
+        let ready = machines.iter().filter(|it| it.serves).count();
         html! { span aria-live="polite" { "Ready machines: " (ready) " of " (machines.len()) } }
     }
 
@@ -123,7 +123,7 @@ impl Reports<'_> {
         html! {
             @for sync in &self.status.syncs {
                 section.card { div.top {
-                    div { h2.i-branch { "Git sync " (state(sync_tone(sync), &sync_name(sync))) } small aria-live="polite" { (Text(&sentence(&sync.headline))) } }
+                    div { h2.i-branch { "Git sync " (state(sync_tone(sync), &sync_name(sync))) } small aria-live="polite" { @if !self.is_explained(&sync.headline) { (Text(&sentence(&sync.headline))) } } }
                     (self.session.form(&path("syncs", &sync.namespace, &sync.name), &button("sync", "Sync now")))
                 }
                 @if matches!(sync.severity, Severity::Ok | Severity::Waiting) { @for detail in &sync.details { p.foot { small { (Text(detail)) } } } } }

@@ -3,46 +3,54 @@
 use std::collections::BTreeSet;
 
 use maud::{Markup, html};
+use nico_api::kubernetes_cluster::RolloutStatus;
 use nico_preview::report::{
     ClusterPreview, Outcome, PackageChange, Reboot, UnitAction, VersionChange,
 };
 use nico_terminal::tree::Tone;
 
-use super::super::components::{Text, button, card, count, empty, state, table};
+use super::super::components::{Text, button, card, count, state, table};
 use super::super::revisions::Comparison;
 use super::cluster::Cluster;
 
-/// Maximum number of packages. Those that the systems refer to directly come first.
+/// Maximum number of packages, and of files. The packages that the systems refer to directly come first.
 const MAX_PACKAGES: usize = 60;
 
 impl Cluster<'_> {
+    /// Returns the comparison for the desired commit.
+    fn comparison(&self) -> Option<&Comparison> {
+        let (commit, comparison) = self.details?.comparison.as_ref()?;
+        (Some(&**commit) == self.target()).then_some(comparison)
+    }
+
+    /// Whether a comparison should start now. It waits until the commit is staged, or the rollout is paused, so
+    /// that it does not take memory from the rollout's own evaluation.
+    pub(in super::super) fn awaits_comparison(&self) -> bool {
+        let is_due = |it: &RolloutStatus| it.changed.map_or(self.object.is_paused(), |it| it > 0);
+        self.reports.session.is_admin()
+            && self.comparison().is_none()
+            && self.running().is_some()
+            && self.report.rollout.as_ref().is_some_and(is_due)
+    }
+
     pub(super) fn packages(&self) -> Markup {
-        let comparison = self.details.and_then(|it| it.comparison.as_ref());
-        let comparison = comparison
-            .filter(|it| Some(&*it.0) == self.target())
-            .map(|it| &it.1);
-        let session = self.reports.session;
-        let can_compare =
-            session.is_admin() && self.report.rollout.is_some() && self.running().is_some();
+        let (comparison, session) = (self.comparison(), self.reports.session);
         let body = match comparison {
-            None if !can_compare => return html! {},
-            None => empty(
-                "Evaluate the running and the new systems to see which packages and units change.",
-            ),
+            None => return html! {},
             Some(Comparison::Running) => {
                 html! { div.empty { p { "Evaluating the systems…" } progress aria-label="Comparison" {} } }
             }
             Some(Comparison::Failed(error)) => html! { div.pad { (self.reports.message(error)) } },
             Some(Comparison::Done(preview)) => self.changes(preview),
         };
-        let is_offered = can_compare && matches!(comparison, None | Some(Comparison::Failed(_)));
-        let form = html! { @if is_offered { (session.form(&self.path(), &button("compare", "Compare"))) } };
-        card("Package changes", &form, &body)
+        let is_offered = session.is_admin() && matches!(comparison, Some(Comparison::Failed(_)));
+        let form = html! { @if is_offered { (session.form(&self.path(), &button("compare", "Try again"))) } };
+        card("Changes", &form, &body)
     }
 
     fn changes(&self, preview: &ClusterPreview) -> Markup {
         let mut packages: Vec<(&PackageChange, usize)> = vec![];
-        let mut units: BTreeSet<&str> = BTreeSet::new();
+        let (mut units, mut files) = (BTreeSet::new(), BTreeSet::new());
         for changes in preview.machines.iter().map(|it| &it.changes) {
             for package in &changes.packages {
                 match packages.iter().position(|it| it.0 == package) {
@@ -50,6 +58,7 @@ impl Cluster<'_> {
                     None => packages.push((package, 1)),
                 }
             }
+            files.extend(changes.files.iter().map(|it| &*it.path));
             units.extend(
                 changes
                     .units
@@ -93,10 +102,17 @@ impl Cluster<'_> {
                 div.pad { (self.reports.message(error)) }
             } @else {
                 @if !packages.is_empty() { (table(&["Package", "Change", "Version", "On"], &rows)) }
+                @if !files.is_empty() {
+                    div.foot { p.chips {
+                        small { "Changed files" }
+                        @for file in files.iter().take(MAX_PACKAGES) { code { (Text(file)) } }
+                        @if files.len() > MAX_PACKAGES { small { "and " (files.len() - MAX_PACKAGES) " more" } }
+                    } }
+                }
                 p.foot { small {
                     @if packages.is_empty() { "No package changes its version. " }
                     @if packages.len() > MAX_PACKAGES { (count(packages.len() - MAX_PACKAGES, "more package")) ". " }
-                    "Compared with what ran at the time, " (count(changed, "machine")) " to change"
+                    "The commit changes " (count(changed, "machine"))
                     @if reboots > 0 { ", " (reboots) " with a reboot" } "."
                     @if !units.is_empty() { " Restarted units: " (Text(&Vec::from_iter(units).join(", "))) "." }
                 } }

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use maud::{Markup, html};
 use nico_api::kubernetes_cluster::{HistoryResult, Phase};
+use nico_clusters::report::cause::Cause;
+use nico_clusters::report::lane::{Lane, Stage, Status};
 use nico_clusters::report::machine_state::MachineState;
-use nico_clusters::report::text::{age, sentence};
+use nico_clusters::report::text::age;
 use nico_terminal::text::abridge;
 
-use super::super::cause::Cause;
 use super::super::components::{Text, card, encode, hash, link, state, table};
-use super::super::lane::{Lane, Stage, Status};
 use super::super::layout::View;
 use super::MAX_SECTION_ROWS;
 use super::cluster::{Cluster, more};
@@ -32,10 +32,13 @@ impl Cluster<'_> {
         self.view("", &body)
     }
 
+    fn is_deleted(&self) -> bool {
+        self.report.phase == Some(Phase::Deleting)
+    }
+
     /// Whether the cluster is being created or updated.
     pub(super) fn is_moving(&self) -> bool {
-        let is_deleted = self.report.phase == Some(Phase::Deleting);
-        !is_deleted && (self.report.rollout.is_some() || self.running().is_none())
+        !self.is_deleted() && (self.report.rollout.is_some() || self.running().is_none())
     }
 
     /// Returns the stages that apply. A cluster that is being created has nothing to drain.
@@ -52,53 +55,12 @@ impl Cluster<'_> {
             .rollout
             .as_ref()
             .filter(|_| self.running().is_some());
-        rollout.map_or_else(|| self.nodes(), |it| (it.updated, it.total))
+        rollout.map_or_else(|| self.report.nodes(), |it| (it.updated, it.total))
     }
 
     pub(super) fn bar(&self) -> Markup {
         let (done, total) = self.progress();
         html! { progress.bad[self.report.phase == Some(Phase::Failed)] aria-label="Finished nodes" value=(done) max=(total.max(1)) {} }
-    }
-
-    /// Says in one sentence what the rollout is doing or waiting for.
-    pub(super) fn sentence(&self) -> String {
-        let with = |status: Status| self.lanes.iter().filter(move |it| it.status == status);
-        let running = |stage: Stage| {
-            let names = Vec::from_iter(
-                with(Status::Running)
-                    .filter(|it| it.stage == stage)
-                    .map(|it| &*it.machine.name),
-            );
-            match names.len() {
-                0 => None,
-                1..=2 => Some(format!("{} {}", stage.participle(), names.join(" and "))),
-                count => Some(format!("{} {count} machines", stage.participle())),
-            }
-        };
-        let running = Vec::from_iter(Stage::ALL.into_iter().rev().filter_map(running));
-        let blocker = self.report.blockers.first().map(|it| match &it.machine {
-            Some(machine) if !it.message.contains(machine) => format!("{machine}: {}", it.message),
-            _ => it.message.clone(),
-        });
-        let reported = self
-            .report
-            .rollout
-            .as_ref()
-            .and_then(|it| it.message.clone());
-        let concern = self.report.waits_for.first().map(|it| it.message.clone());
-        let phrase = match (with(Status::Failed).next(), blocker) {
-            (Some(lane), _) => match with(Status::Failed).count() {
-                1 => format!("the rollout has failed on {}", lane.machine.name),
-                count => format!("the rollout has failed on {count} machines"),
-            },
-            _ if self.object.is_paused() => "paused: no further update is started".to_owned(),
-            (_, Some(blocker)) => return format!("Waiting: {}.", Cause::of(&blocker).headline),
-            _ if !running.is_empty() => running.join(", "),
-            _ => reported
-                .or(concern)
-                .unwrap_or_else(|| "waiting for the operator".to_owned()),
-        };
-        sentence(&Cause::of(&phrase).headline)
     }
 
     fn hero(&self) -> Markup {
@@ -107,10 +69,11 @@ impl Cluster<'_> {
         let commit = self.target().and_then(|it| self.commit(it));
         let has_failed = self.report.phase == Some(Phase::Failed);
         let label = match self.running() {
-            _ if self.report.phase == Some(Phase::Deleting) => "Deleting the cluster",
+            _ if self.is_deleted() => "Deleting the cluster",
             None => "Creating the cluster",
             Some(_) if !self.is_moving() => "Current revision",
             Some(_) if has_failed => "Rollout stopped",
+            Some(_) if self.object.is_paused() => "Rollout paused",
             Some(_) if self.report.rollback.is_some() => "Rolling back",
             Some(_) => "Rolling out",
         };
@@ -127,6 +90,13 @@ impl Cluster<'_> {
         let finished = finished
             .and_then(|it| it.finished_at.as_ref())
             .map(|it| it.0);
+        let stored = self
+            .object
+            .status
+            .as_ref()
+            .and_then(|it| it.rollout.as_ref());
+        let is_unchanged = stored
+            .is_some_and(|it| it.changed == Some(0) && Some(&*it.target_commit) == self.target());
         let change = self
             .running()
             .zip(self.target())
@@ -143,6 +113,7 @@ impl Cluster<'_> {
                                 (None, None) => { "Waiting for the Git repository" }
                             }
                         }
+                        @if let Some(commit) = commit.filter(|it| !it.body.is_empty()) { p.message.body { (Text(&commit.body)) } }
                         p.meta {
                             @if let Some(commit) = commit { span.i-user { (Text(&commit.author)) } }
                             @if let Some(target) = self.target() {
@@ -151,6 +122,7 @@ impl Cluster<'_> {
                             @if let Some(finished) = finished {
                                 span.i-clock { "Finished " (reports.ago(finished)) @if let Some(started) = started { ", took " (age(started, finished)) } }
                             } @else if let Some(started) = started { span.i-clock { "Started " (reports.ago(started)) } }
+                            @if is_unchanged { span { "No system changes" } }
                             @if let Some((from, to)) = change.filter(|_| reports.session.is_admin()) {
                                 a.i-diff href={ (self.path()) "/diff?from=" (encode(from)) "&to=" (encode(to)) } { "View diff" }
                             }
@@ -160,7 +132,8 @@ impl Cluster<'_> {
                         p.score { b { (done) } " / " (total) small { @if self.running().is_some() { "nodes updated" } @else { "nodes ready" } } }
                     }
                 }
-                @if self.is_moving() { (self.bar()) p.now.bad[has_failed] aria-live="polite" { (Text(&self.sentence())) } }
+                @if self.is_moving() { (self.bar()) }
+                @if self.report.explanation.in_progress { p.now.bad[has_failed] aria-live="polite" { (Text(&self.report.explanation.activity)) } }
                 (self.facts())
             }
         }
@@ -193,7 +166,7 @@ impl Cluster<'_> {
             }
         };
         html! {
-            @if !self.lanes.is_empty() {
+            @if !self.lanes.is_empty() && !self.is_deleted() {
                 section.card aria-label="Machines" { table.lanes {
                     thead { tr {
                         th { "Machine" }
@@ -213,7 +186,8 @@ impl Cluster<'_> {
     fn lane(&self, lane: &Lane<'_>, stages: &[Stage]) -> Markup {
         let (machine, reports) = (lane.machine, self.reports);
         let entry = reports.entry(&self.report.namespace, &machine.name);
-        let waits = machine.waits_for.first().filter(|_| lane.error.is_none());
+        let is_explained = self.report.explanation.covers(&machine.name);
+        let waits = machine.waits_for.first().filter(|_| !is_explained);
         let note = lane.progress.or(waits.map(String::as_str));
         let note = note.map(|it| abridge(Cause::of(it).headline, MAX_NOTE_BYTES));
         html! {
@@ -261,14 +235,16 @@ impl Cluster<'_> {
     }
 
     fn leaving(&self) -> Markup {
-        let leaving = &self.report.leaving;
+        let members = self.report.members().filter(|_| self.is_deleted());
+        let leaving = Vec::from_iter(members.chain(&self.report.leaving));
         let rows = html! {
             @for machine in leaving.iter().take(MAX_SECTION_ROWS) {
                 @let applying = machine.configuration.iter().flat_map(|it| &it.waits_for);
                 tr {
                     td { (link("machines", &self.report.namespace, &machine.name)) }
                     td { (state(machine.state.tone(), &format!("{:?}", machine.state))) }
-                    td.wide { @for reason in applying.chain(&machine.waits_for) { (self.reports.message(reason)) } }
+                    @let is_explained = self.report.explanation.covers(&machine.name);
+                    td.wide { @for reason in applying.chain(&machine.waits_for).filter(|_| !is_explained) { (self.reports.message(reason)) } }
                 }
             }
         };

@@ -6,8 +6,10 @@ use nico_api::machine::OperatingSystem;
 use nico_terminal::tree::Tone;
 
 use super::super::components::{Text, button, card, link, state, table};
+use super::super::creation::is_possible;
 use super::super::layout::{Section, View};
 use super::cluster::more;
+use super::creation::PATH;
 use super::{MAX_SECTION_ROWS, Reports};
 
 const STEPS: [(&str, &str); 4] = [
@@ -43,7 +45,10 @@ impl Reports<'_> {
 
     pub(super) fn next_step_of_setup(&self) -> Markup {
         let command = |title: &str, text: &str, command: &str| {
-            html! { (card(title, &html! {}, &html! { div.pad { p { (text) } pre.command { (command) } } })) (self.disks()) }
+            let here = html! { @if self.session.is_admin() && is_possible(self.snapshot) {
+                a.button href=(PATH) { @if self.status.syncs.is_empty() { "Create it here instead" } @else { "Download or start again" } }
+            } };
+            html! { (card(title, &here, &html! { div.pad { p { (text) } pre.command { (command) } } })) (self.disks()) }
         };
         match self.step_of_setup() {
             0 => self.ways_to_add(),
@@ -52,6 +57,11 @@ impl Reports<'_> {
                 "Create the repository",
                 "Create an empty Git repository, and run this command with its URL. It writes a flake for your machines, and changes none of them.",
                 "nico init clusters --repository URL",
+            ),
+            _ if self.status.syncs.iter().all(|it| it.commit.is_some()) => command(
+                "Add a cluster to the repository",
+                "The repository has no cluster now. Add the manifest of one, and push. This command restores a manifest that you removed:",
+                "git -C clusters revert COMMIT",
             ),
             _ => command(
                 "Push the repository",
@@ -102,6 +112,7 @@ impl Reports<'_> {
     fn ways_to_add(&self) -> Markup {
         let fields = html! {
             label.grow { "Address" input name="address" value=(Text(self.draft.field("address"))) placeholder="10.0.0.11 or box.lan:2222" required autocapitalize="none"; }
+            label.grow { "Password" input type="password" name="password" autocomplete="off"; }
             (button("add", "Add machine"))
         };
         let terminal = html! { div.pad {
@@ -109,7 +120,7 @@ impl Reports<'_> {
             pre.command { "nico machines add ADDRESS..." }
         } };
         let browser = html! { div.pad {
-            p { "Root on the host must already accept the key that " code { "nico machines key" } " prints." }
+            p { "The password of root is used once, to authorize NICO's key. Leave it empty if the host accepts that key already." }
             (self.session.form("/ui/add", &fields))
         } };
         html! {

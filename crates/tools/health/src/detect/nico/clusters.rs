@@ -1,14 +1,18 @@
-//! A cluster that is not what it should be, or whose rollout stands still.
+//! A cluster that is down, is not Ready, or whose rollout stands still.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use jiff::Timestamp;
+use nico_api::explanation::{Explanation, Level, Notice};
+use nico_api::labels;
+use nico_api::reason::ClusterReason as Reason;
+
 use super::control_plane;
 use crate::detect::{Context, Detector, Found};
-use crate::facts::meta::{Condition, condition, gist};
-use crate::facts::nico::Cluster;
+use crate::facts::meta::{Condition, Metadata, condition, gist};
+use crate::facts::nico::{Cluster, Configuration, Machine};
 use crate::issue::{Layer, ObjectRef, Severity};
-use nico_api::reason::ClusterReason as Reason;
 
 pub(super) static DETECTOR: Detector = Detector {
     id: "cluster-not-ready",
@@ -22,122 +26,145 @@ pub(super) static DETECTOR: Detector = Detector {
     detect,
 };
 
-/// A rollout goes no further.
-const STOPPED: &[Reason] = &[Reason::NodeFailed, Reason::VersionChangeRefused];
-
-/// A rollout goes on by itself once something else has changed.
-const WAITING: &[Reason] = &[Reason::DrainBlocked, Reason::ClusterNotHealthy];
-
 /// One problem of a cluster. A cluster has one issue, which names all of its problems.
-pub(super) struct Problem<'a> {
-    pub(super) severity: Severity,
-    pub(super) summary: &'static str,
-    pub(super) condition: &'a Condition,
-    pub(super) suspects: Vec<ObjectRef>,
+pub(super) struct Problem {
+    severity: Severity,
+    reason: String,
+    message: String,
+    fix: Option<String>,
+    since: Option<Timestamp>,
+    suspects: Vec<ObjectRef>,
+}
+
+impl Problem {
+    pub(super) fn new(
+        severity: Severity,
+        summary: &str,
+        condition: &Condition,
+        suspects: Vec<ObjectRef>,
+    ) -> Self {
+        let (reason, details) = (condition.reason.clone(), gist(condition.words()));
+        Self {
+            message: format!("{summary} ({reason}): {details}"),
+            fix: None,
+            since: condition.last_transition_time,
+            severity,
+            reason,
+            suspects,
+        }
+    }
+
+    fn of_notice(context: &Context<'_>, explanation: &Explanation, notice: &Notice) -> Self {
+        let since = notice.since.as_ref().map(|it| it.0);
+        let is_brief = notice.reason == Reason::ClusterUnreachable.as_str()
+            && !context.lasts(since, control_plane::OUTAGE);
+        let machine = |name| ObjectRef::new("Machine", &explanation.namespace, name);
+        Self {
+            severity: match notice.level == Level::Error && !is_brief {
+                true => Severity::Critical,
+                false => Severity::Warning,
+            },
+            reason: notice.reason.clone(),
+            message: describe(explanation, notice),
+            fix: Some(notice.next_step.clone()),
+            suspects: notice.machines.iter().map(machine).collect(),
+            since,
+        }
+    }
+}
+
+/// Returns the text of an issue about a notice. That of the first one also says whether the cluster serves.
+pub(super) fn describe(explanation: &Explanation, notice: &Notice) -> String {
+    let location = notice.location.as_ref().map(|it| format!(" (at {it})"));
+    let headline = format!("{}{}", notice.headline(), location.unwrap_or_default());
+    match explanation.notices.first() == Some(notice) {
+        true => format!(
+            "{}. {}",
+            headline.trim_end_matches('.'),
+            explanation.service
+        ),
+        false => headline,
+    }
+}
+
+/// Whether a notice is part of the cluster's issue. Git syncs, Nodes and machines have detectors of their own.
+pub(super) fn is_reported(notice: &Notice) -> bool {
+    let waits = [Reason::DrainBlocked, Reason::ClusterNotHealthy];
+    notice.sync.is_none()
+        && (notice.level == Level::Error || waits.iter().any(|it| notice.reason == it.as_str()))
 }
 
 fn detect(context: &Context<'_>, found: &mut Found) {
-    for cluster in &context.world.clusters {
+    let world = context.world;
+    let explained = world.server.clusters.iter().flat_map(|explanation| {
+        let notices = explanation.notices.iter().filter(|it| is_reported(it));
+        notices.map(|it| {
+            (
+                super::reference(explanation),
+                Problem::of_notice(context, explanation, it),
+            )
+        })
+    });
+    let mut all = Vec::from_iter(explained);
+    for cluster in &world.clusters {
         let problems = [
             control_plane::unreachable(context, cluster),
             control_plane::api_servers(context, cluster),
-            progress(context, cluster),
+            not_ready(context, cluster),
             control_plane::degraded_etcd(context, cluster),
         ];
-        let mut problems: Vec<Problem<'_>> = problems.into_iter().flatten().collect();
-        problems.sort_by_key(|problem| Reverse(problem.severity));
-        // `Ready` repeats the reason of another condition.
-        let mut reasons = BTreeSet::new();
-        problems.retain(|problem| reasons.insert(problem.condition.reason.clone()));
-        let Some(worst) = problems.first() else {
-            continue;
-        };
-        let sentences = problems.iter().map(|problem| {
-            let (reason, details) = (&problem.condition.reason, gist(problem.condition.words()));
-            format!("{} ({reason}): {details}", problem.summary)
-        });
-        let message = sentences.collect::<Vec<_>>().join("; ");
-        found
-            .add(worst.severity, cluster.reference(), message)
-            .since(worst.condition.last_transition_time)
-            .suspects(worst.suspects.iter().cloned());
+        for problem in problems.into_iter().flatten() {
+            // `Ready` repeats the reason of another condition.
+            let object = cluster.reference();
+            let is_known = |(other, known): &(ObjectRef, Problem)| {
+                *other == object
+                    && (known.reason == problem.reason
+                        || known.fix.is_some() && problem.message.starts_with(NOT_READY))
+            };
+            if !all.iter().any(is_known) {
+                all.push((object, problem));
+            }
+        }
+    }
+    all.sort_by_key(|(_, problem)| Reverse(problem.severity));
+    for object in BTreeSet::from_iter(all.iter().map(|(object, _)| object)) {
+        let problems = Vec::from_iter(all.iter().filter(|it| it.0 == *object).map(|it| &it.1));
+        let message = Vec::from_iter(problems.iter().map(|it| it.message.as_str())).join("; ");
+        let worst = problems[0];
+        let issue = found.add(worst.severity, object.clone(), message);
+        issue.since(worst.since).suspects(worst.suspects.clone());
+        if let Some(fix) = &worst.fix {
+            issue.fix(fix);
+        }
     }
 }
 
-/// A rollout that has stopped or is waiting, or a cluster that does not become Ready without one.
-fn progress<'a>(context: &Context<'_>, cluster: &'a Cluster) -> Option<Problem<'a>> {
-    if !cluster.is_observed() {
-        return None;
-    }
-    let conditions = &cluster.status.conditions;
-    let rolling = condition(conditions, "RollingOut");
+const NOT_READY: &str = "is not Ready";
+
+/// A cluster that does not become Ready although no rollout runs. Any of its machines may be the cause.
+fn not_ready(context: &Context<'_>, cluster: &Cluster) -> Option<Problem> {
+    let (metadata, conditions) = (&cluster.metadata, &cluster.status.conditions);
+    let is_rolling = condition(conditions, "RollingOut").is_some_and(Condition::is_true);
     let ready = condition(conditions, "Ready").filter(|ready| {
         !ready.is_true() && context.lasts(ready.last_transition_time, context.thresholds.starting)
-    });
-    let stop = rolling.filter(|one| one.has_reason(STOPPED));
-    let wait = rolling.filter(|one| one.has_reason(WAITING));
-    let is_rolling = rolling.is_some_and(Condition::is_true);
-    let (severity, condition, summary) = match (stop, wait, ready) {
-        (Some(stop), _, _) => (Severity::Critical, stop, "the rollout has stopped"),
-        (_, Some(wait), _) => (Severity::Warning, wait, "the rollout is waiting"),
-        (_, _, Some(ready)) if !is_rolling && !cluster.is_paused() => {
-            (Severity::Critical, ready, "is not Ready")
-        }
-        _ => return None,
+    })?;
+    let is_own = |other: &Metadata| {
+        other.namespace == metadata.namespace
+            && other.label(labels::CLUSTER) == Some(metadata.name.as_str())
     };
-    Some(Problem {
-        severity,
-        summary,
-        condition,
-        suspects: suspects(context, cluster, condition),
-    })
-}
-
-/// Machines of the cluster, and their configurations, that may be the cause: those on which the rollout failed;
-/// else those that the message names; else, unless a rollout stopped, all of them. An older operator has the
-/// failed machine in the message alone, as the first name.
-fn suspects(context: &Context<'_>, cluster: &Cluster, why: &Condition) -> Vec<ObjectRef> {
-    let metadata = &cluster.metadata;
-    let is_own = |namespace: &str, label: Option<&str>| {
-        namespace == metadata.namespace && label == Some(metadata.name.as_str())
-    };
-    let machines = context.world.machines.iter().filter(|one| {
-        let label = one.metadata.label(nico_api::labels::CLUSTER);
-        is_own(&one.metadata.namespace, label)
-    });
-    let configurations = context.world.configurations.iter().filter(|one| {
-        let label = one.metadata.label(nico_api::labels::CLUSTER);
-        is_own(&one.metadata.namespace, label)
-    });
-    let with_machine: Vec<(&str, ObjectRef)> = configurations
-        .map(|one| (one.spec.machine_ref.name.as_str(), one.reference()))
-        .chain(machines.map(|one| (one.metadata.name.as_str(), one.reference())))
-        .collect();
-    let own: BTreeSet<&str> = with_machine.iter().map(|(machine, _)| *machine).collect();
-    let is_stopped = why.has_reason(STOPPED);
-    let rollout = cluster.status.rollout.as_ref();
-    let failed = rollout.map_or(&[][..], |rollout| &rollout.failed);
-    let named: BTreeSet<&str> = match failed {
-        failed @ [_, ..] if is_stopped => failed.iter().map(String::as_str).collect(),
-        _ => {
-            let counted = if is_stopped { 1 } else { usize::MAX };
-            let named = names(why.words()).filter(|name| own.contains(name));
-            named.take(counted).collect()
-        }
-    };
-    let is_suspect = |machine: &str| match named.is_empty() {
-        true => !is_stopped,
-        false => named.contains(machine),
-    };
-    with_machine
-        .into_iter()
-        .filter(|(machine, _)| is_suspect(machine))
-        .map(|(_, object)| object)
-        .collect()
-}
-
-/// Words that can be names of machines.
-fn names(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|letter: char| !letter.is_ascii_alphanumeric() && !matches!(letter, '-' | '.'))
-        .map(|word| word.trim_matches('.'))
+    let configurations = context
+        .world
+        .configurations
+        .iter()
+        .filter(|it| is_own(&it.metadata));
+    let machines = context
+        .world
+        .machines
+        .iter()
+        .filter(|it| is_own(&it.metadata));
+    let suspects = configurations
+        .map(Configuration::reference)
+        .chain(machines.map(Machine::reference));
+    (cluster.is_observed() && !is_rolling && !cluster.is_paused())
+        .then(|| Problem::new(Severity::Critical, NOT_READY, ready, suspects.collect()))
 }

@@ -1,5 +1,6 @@
 //! A machine that does not run what it should.
 
+use super::clusters::is_reported;
 use crate::detect::{Context, Detector, Found};
 use crate::facts::meta::{condition, gist};
 use crate::issue::{Layer, ObjectRef};
@@ -39,6 +40,14 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             true => found.critical(configuration.reference(), message),
             false => found.warning(configuration.reference(), message),
         };
-        issue.since(ready.last_transition_time).suspects([machine]);
+        // The issue of its cluster has the cause once for all machines.
+        let cluster = context.world.server.clusters.iter().find(|cluster| {
+            let mut notices = cluster.notices.iter().filter(|it| is_reported(it));
+            cluster.namespace == machine.namespace && notices.any(|it| it.machines.contains(name))
+        });
+        let suspects = [machine.clone()]
+            .into_iter()
+            .chain(cluster.map(super::reference));
+        issue.since(ready.last_transition_time).suspects(suspects);
     }
 }

@@ -13,10 +13,10 @@ use crate::issue::{ObjectRef, Severity};
 use crate::thresholds::Span;
 
 /// After a short interruption, the operator keeps the reason `ClusterUnreachable` for 90 seconds.
-const OUTAGE: Span = Span::minutes(2);
+pub(super) const OUTAGE: Span = Span::minutes(2);
 
 /// The API of the workload cluster does not answer.
-pub(super) fn unreachable<'a>(context: &Context<'_>, cluster: &'a Cluster) -> Option<Problem<'a>> {
+pub(super) fn unreachable(context: &Context<'_>, cluster: &Cluster) -> Option<Problem> {
     // A condition keeps its time when only its reason changes, so the newest is the most accurate.
     let conditions = cluster.status.conditions.iter();
     let condition = conditions
@@ -24,19 +24,21 @@ pub(super) fn unreachable<'a>(context: &Context<'_>, cluster: &'a Cluster) -> Op
         .max_by_key(|it| it.last_transition_time)?;
     let machines = context.world.machines.iter();
     let control_planes = machines.filter(|machine| cluster.has_control_plane(machine));
-    Some(Problem {
-        severity: match context.lasts(condition.last_transition_time, OUTAGE) {
-            true => Severity::Critical,
-            false => Severity::Warning,
-        },
-        summary: "its API does not respond",
+    let severity = match context.lasts(condition.last_transition_time, OUTAGE) {
+        true => Severity::Critical,
+        false => Severity::Warning,
+    };
+    let suspects = suspects(context, cluster, control_planes.map(|it| &it.metadata.name));
+    Some(Problem::new(
+        severity,
+        "its API does not respond",
         condition,
-        suspects: suspects(context, cluster, control_planes.map(|it| &it.metadata.name)),
-    })
+        suspects,
+    ))
 }
 
 /// The API server of at least one control plane is not ready.
-pub(super) fn api_servers<'a>(context: &Context<'_>, cluster: &'a Cluster) -> Option<Problem<'a>> {
+pub(super) fn api_servers(context: &Context<'_>, cluster: &Cluster) -> Option<Problem> {
     let condition = failed(cluster, CONTROL_PLANE_READY, Reason::ApiServerNotReady)?;
     let servers = &cluster.status.api_servers;
     let (severity, summary) = match !servers.is_empty() && servers.iter().all(|it| !it.ready) {
@@ -44,19 +46,12 @@ pub(super) fn api_servers<'a>(context: &Context<'_>, cluster: &'a Cluster) -> Op
         false => (Severity::Warning, "an API server is not ready"),
     };
     let unready = servers.iter().filter(|it| !it.ready);
-    Some(Problem {
-        severity,
-        summary,
-        condition,
-        suspects: suspects(context, cluster, unready.map(|it| &it.machine)),
-    })
+    let suspects = suspects(context, cluster, unready.map(|it| &it.machine));
+    Some(Problem::new(severity, summary, condition, suspects))
 }
 
 /// etcd has a quorum, but is unhealthy in a way that no change in progress explains.
-pub(super) fn degraded_etcd<'a>(
-    context: &Context<'_>,
-    cluster: &'a Cluster,
-) -> Option<Problem<'a>> {
+pub(super) fn degraded_etcd(context: &Context<'_>, cluster: &Cluster) -> Option<Problem> {
     let degraded = failed(cluster, ETCD_HEALTHY, Reason::EtcdDegraded)?;
     let etcd = cluster.status.etcd.as_ref();
     let members = etcd.iter().flat_map(|etcd| &etcd.members);
@@ -80,12 +75,13 @@ pub(super) fn degraded_etcd<'a>(
         return None;
     }
     let machines = affected.iter().filter_map(|member| member.machine.as_ref());
-    Some(Problem {
-        severity: Severity::Warning,
-        summary: "etcd is degraded",
-        condition: degraded,
-        suspects: suspects(context, cluster, machines),
-    })
+    let suspects = suspects(context, cluster, machines);
+    Some(Problem::new(
+        Severity::Warning,
+        "etcd is degraded",
+        degraded,
+        suspects,
+    ))
 }
 
 fn failed<'a>(cluster: &'a Cluster, kind: &str, reason: Reason) -> Option<&'a Condition> {

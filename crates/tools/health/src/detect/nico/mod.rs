@@ -10,7 +10,10 @@ mod operator;
 mod quorum;
 mod server;
 
+use nico_api::explanation::Explanation;
+
 use super::Detector;
+use crate::issue::ObjectRef;
 
 /// In the order in which they are asked.
 pub(super) const DETECTORS: &[&Detector] = &[
@@ -24,3 +27,12 @@ pub(super) const DETECTORS: &[&Detector] = &[
     &clusters::DETECTOR,
     &followed::DETECTOR,
 ];
+
+/// The cluster that an explanation is about.
+pub(crate) fn reference(explanation: &Explanation) -> ObjectRef {
+    ObjectRef::new(
+        "KubernetesCluster",
+        &explanation.namespace,
+        &explanation.cluster,
+    )
+}

@@ -1,7 +1,9 @@
 //! A cluster whose etcd has lost its quorum.
 
+use nico_api::reason::ClusterReason::EtcdQuorumLost;
+
+use super::clusters::describe;
 use crate::detect::{Context, Detector, Found};
-use crate::facts::meta::{condition, gist};
 use crate::issue::Layer;
 
 pub(super) static DETECTOR: Detector = Detector {
@@ -10,39 +12,18 @@ pub(super) static DETECTOR: Detector = Detector {
     finds: "A KubernetesCluster has lost etcd quorum. Its unreachable control plane nodes are \
          reported as part of this issue.",
     severity: "critical, even during a rollout or while paused",
-    fix: "bring the control plane nodes back with their data; otherwise see \"Lost etcd quorum\" \
-         in docs/guide/troubleshooting.md",
+    fix: "bring the control plane nodes back with their data; otherwise run `nico etcd recover`",
     detect,
 };
 
-/// The operator's message usually begins with the same words.
-const SUMMARY: &str = "etcd has lost its quorum: ";
-
 fn detect(context: &Context<'_>, found: &mut Found) {
-    for cluster in &context.world.clusters {
-        let Some(etcd) = cluster.lost_quorum() else {
-            continue;
-        };
-        let machines = context.world.machines.iter();
-        let mut unreachable: Vec<String> = machines
-            .filter(|machine| cluster.has_control_plane(machine))
-            .filter_map(|machine| {
-                let reachable = condition(&machine.status.conditions, "Reachable");
-                let reason = &reachable.filter(|it| it.is_false())?.reason;
-                Some(format!("{} ({reason})", machine.metadata.name))
-            })
-            .collect();
-        unreachable.sort();
-        let cause = etcd.words().trim_start_matches(SUMMARY);
-        let mut message = format!("{SUMMARY}{}", gist(cause));
-        if !unreachable.is_empty() {
-            message += &format!(
-                "; unreachable control plane nodes: {}",
-                unreachable.join(", ")
-            );
+    for explanation in &context.world.server.clusters {
+        let mut notices = explanation.notices.iter();
+        if let Some(lost) = notices.find(|it| it.reason == EtcdQuorumLost.as_str()) {
+            found
+                .critical(super::reference(explanation), describe(explanation, lost))
+                .since(lost.since.as_ref().map(|it| it.0))
+                .fix(&lost.next_step);
         }
-        found
-            .critical(cluster.reference(), message)
-            .since(etcd.last_transition_time);
     }
 }

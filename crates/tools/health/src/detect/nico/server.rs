@@ -1,7 +1,9 @@
 //! Detects problems of the NICO server and of its Git syncs.
 
+use nico_api::explanation::Level;
 use nico_api::git_sync::Severity;
 
+use super::clusters::describe;
 use crate::detect::{Context, Detector, Found};
 use crate::issue::{Layer, ObjectRef};
 
@@ -40,10 +42,26 @@ fn detect_sync(context: &Context<'_>, found: &mut Found) {
         let object = ObjectRef::new("GitSync", &sync.namespace, &sync.name);
         let details: String = sync.details.iter().map(|it| format!("; {it}")).collect();
         let message = format!("{}{details}", sync.headline);
-        match sync.severity {
-            Severity::Error => found.critical(object, message),
-            Severity::Warning => found.warning(object, message),
-            Severity::Ok | Severity::Waiting => continue,
+        let clusters = context.world.server.clusters.iter();
+        let mut notices = clusters
+            .filter(|it| it.namespace == sync.namespace)
+            .flat_map(|cluster| {
+                let of_sync = cluster
+                    .notices
+                    .iter()
+                    .filter(|it| it.sync.as_ref() == Some(&sync.name));
+                of_sync.map(move |it| (cluster, it))
+            });
+        match (
+            sync.severity,
+            notices.find(|(_, it)| it.level == Level::Error),
+        ) {
+            (_, Some((cluster, notice))) => found
+                .critical(object, describe(cluster, notice))
+                .fix(&notice.next_step),
+            (Severity::Error, None) => found.critical(object, message),
+            (Severity::Warning, None) => found.warning(object, message),
+            (Severity::Ok | Severity::Waiting, None) => continue,
         };
     }
 }

@@ -19,8 +19,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             .status
             .conditions
             .iter()
-            .filter(|condition| condition.kind != "Ready" && condition.is_true())
-            .filter(|condition| !is_good(&condition.kind))
+            .filter(|condition| condition.is_true() && is_fault(&condition.kind))
             .collect();
         let Some(first) = wrong.first() else {
             continue;
@@ -39,9 +38,43 @@ fn detect(context: &Context<'_>, found: &mut Found) {
     }
 }
 
-/// Conditions of extensions that are good when they hold.
-fn is_good(kind: &str) -> bool {
-    ["Ready", "Healthy", "Available", "Complete", "Enabled"]
-        .iter()
-        .any(|end| kind.ends_with(end))
+/// Whether a condition means a fault when it is true. Any program may add conditions, and many are true on a healthy
+/// Node, such as `EtcdIsVoter` of k3s. These words are those of the kubelet and of node-problem-detector.
+fn is_fault(kind: &str) -> bool {
+    const WORDS: [&str; 14] = [
+        "Corrupt",
+        "Deadlock",
+        "Degraded",
+        "Error",
+        "Fail",
+        "Frequent",
+        "Hung",
+        "Pressure",
+        "Problem",
+        "Readonly",
+        "ReadOnly",
+        "Shutdown",
+        "Unavailable",
+        "Unhealthy",
+    ];
+    WORDS.iter().any(|word| kind.contains(word))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unknown_condition_is_no_fault() {
+        assert!(
+            ["DiskPressure", "KernelDeadlock", "FrequentKubeletRestart"]
+                .into_iter()
+                .all(is_fault)
+        );
+        assert!(
+            !["EtcdIsVoter", "Ready", "SysctlChanged"]
+                .into_iter()
+                .any(is_fault)
+        );
+    }
 }

@@ -50,6 +50,13 @@ fn a_failure_of_another_rollout_does_not_count() {
 }
 
 #[test]
+fn a_failure_is_forgotten_by_a_rollback_that_leaves_its_machine_unchanged() {
+    let mut case = Case::of(&["cp-01 current ready", "w-01 current ready"]);
+    case.members[1].annotations.failure = Some(Failure::default());
+    assert_eq!(case.moves(), ["forget previous spec of w-01"]);
+}
+
+#[test]
 fn drift_is_staged_like_an_update_unless_the_rollout_is_paused_or_has_failed() {
     let lines = ["cp-01 drifted ready", "w-01 current ready"];
     assert_eq!(moves(&lines), ["stage cp-01"]);

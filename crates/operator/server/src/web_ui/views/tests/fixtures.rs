@@ -125,7 +125,7 @@ fn configuration(index: usize, name: &str, at: At) -> Value {
     };
     let applied = (!matches!(at, At::Joining(..))).then_some(if is_applied { NEW } else { OLD });
     json!({
-        "metadata": {"namespace": "default", "name": format!("home-{name}"), "generation": 1, "labels": {labels::CLUSTER: "home"}, "annotations": annotations,
+        "metadata": {"namespace": "default", "name": format!("home-{name}"), "uid": name, "generation": 1, "labels": {labels::CLUSTER: "home"}, "annotations": annotations,
             "ownerReferences": [{"apiVersion": "nico.homystack.com/v1alpha1", "kind": "KubernetesCluster", "name": "home", "uid": "1"}]},
         "spec": {"flake": format!("#{name}"), "ref": NEW, "machineRef": {"name": name}, "hold": matches!(at, At::Staged | At::Failed(..))},
         "status": {

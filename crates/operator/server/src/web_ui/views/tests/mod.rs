@@ -3,13 +3,16 @@
 // A method of a type with a lifetime is not general enough to replace the closures.
 #![allow(clippy::redundant_closure_for_method_calls)]
 
+mod agreement;
 mod fixtures;
 
 use std::path::Path;
 use std::sync::Arc;
 
+use nico_api::NixosConfiguration;
 use nico_clusters::Settings;
 use nico_clusters::report::plan_report::PlanReport;
+use nico_clusters::report::snapshot::{Known, Snapshot};
 use serde_json::json;
 
 use super::super::actions::propose_rollback;
@@ -32,7 +35,7 @@ const NAMES: [&str; 7] = ["cp-01", "cp-02", "cp-03", "w-01", "w-02", "w-03", "w-
 
 /// A user who looks at some machines.
 struct Visit {
-    observation: Observation,
+    snapshot: Snapshot,
     details: Details,
     role: Role,
     query: &'static str,
@@ -51,11 +54,12 @@ impl Visit {
                 Commit {
                     author: author.to_owned(),
                     subject: subject.to_owned(),
+                    body: String::new(),
                 },
             );
         }
         Self {
-            observation: Observation::of(fixtures::snapshot(machines), now()),
+            snapshot: fixtures::snapshot(machines),
             details,
             role: Role::Admin,
             query: "",
@@ -80,8 +84,9 @@ impl Visit {
             Session::with_role(self.role),
             Draft::parse(self.query),
         );
+        let observation = Observation::of(self.snapshot.clone(), &session, now());
         let view = view(&Reports::new(
-            &self.observation,
+            &observation,
             &revisions,
             &settings,
             &session,
@@ -100,24 +105,23 @@ impl Visit {
     }
 
     fn machine(&self, file: &str, log: &[EventRecord]) -> String {
-        let machine = self
-            .observation
-            .snapshot
-            .machines
-            .get("default", "w-01")
-            .unwrap();
+        let machine = self.snapshot.machines.get("default", "w-01").unwrap();
         self.page(file, |it| {
             it.machine(it.entry("default", "w-01").unwrap(), machine, log)
         })
     }
 }
 
+fn text_of(page: &str) -> String {
+    let parts = page.split('<');
+    parts
+        .map(|it| it.split_once('>').map_or(it, |it| it.1))
+        .collect()
+}
+
 #[track_caller]
 fn assert_shows(page: &str, phrases: &[&str]) {
-    let text = String::from_iter(
-        page.split('<')
-            .map(|it| it.split_once('>').map_or(it, |it| it.1)),
-    );
+    let text = text_of(page);
     for phrase in phrases {
         assert!(text.contains(phrase), "{phrase:?} is not in {text}");
     }
@@ -154,10 +158,6 @@ fn event(reason: &str, message: &str, is_warning: bool) -> EventRecord {
 fn a_rollout_shows_the_commit_and_each_machine_at_its_step() {
     use At::{Activating, Done, Staged, Verifying};
     let mut visit = Visit::at([Staged, Staged, Staged, Done, Done, Verifying, Activating]);
-    assert_shows(
-        &visit.cluster("rollout-uncompared", |it| it.rollout()),
-        &["Compare"],
-    );
     let package = |name: &str, change: &str, from: &[&str], to: &[&str]| json!({"name": name, "change": change, "from": from, "to": to, "dependency": false});
     let packages = [
         package("k3s", "Upgraded", &["1.33.3"], &["1.33.4"]),
@@ -178,7 +178,7 @@ fn a_rollout_shows_the_commit_and_each_machine_at_its_step() {
             "Update nixpkgs",
             "platform-team",
             "2 / 7",
-            "Verifying w-03, activating w-04.",
+            "Rolling out a31dffd: verifying w-03, activating w-04.",
             "k3s 1.33.3",
             "1.33.3 → 1.33.4",
             "https://git.example",
@@ -252,24 +252,29 @@ fn an_evaluation_error_is_shown_once_and_is_no_outage() {
                 &page,
                 &[
                     "modules/base.nix:14:34",
-                    "still running c8460c5, and 7 of 7 nodes are ready",
-                    "on 7 machines",
+                    "still runs c8460c5, and 7 of 7 nodes are ready",
+                    "for 7 machines",
                 ],
             );
-            // An administrator can unfold the whole output.
-            assert_eq!(
-                page.matches("undefined variable").count(),
-                if role == Role::Admin { 2 } else { 1 }
-            );
+            assert_eq!(page.matches("undefined variable").count(), 1);
         }
     }
 }
 
 #[test]
 fn a_viewer_gets_neither_build_logs_nor_actions() {
-    const ERROR: &str = "cannot build NAME: nix failed with exit status: 1:\n> a line of the log";
+    const ERROR: &str = "cannot build NAME: nix failed with exit status: 1:\nerror: builder failed";
     let mut visit = Visit::at([At::Failed("Build", ERROR); 7]);
-    let log = [event("BuildFailed", ERROR, true)];
+    let secret = |it: &NixosConfiguration| {
+        let message = ERROR.replace("NAME", &it.spec.machine_ref.name);
+        nico_api::log::secret(it, &message, "a line of the log")
+    };
+    visit.snapshot.logs = Known::of(visit.snapshot.configurations.iter().map(secret));
+    let log = [event(
+        "BuildFailed",
+        &format!("{ERROR}\n> a line of the log"),
+        true,
+    )];
     for role in [Role::Admin, Role::View] {
         visit.role = role;
         let pages = [
@@ -305,6 +310,7 @@ fn commits_diffs_and_logs_stay_text() {
         Commit {
             author: HOSTILE.to_owned(),
             subject: HOSTILE.to_owned(),
+            body: HOSTILE.to_owned(),
         },
     );
     let pages = [

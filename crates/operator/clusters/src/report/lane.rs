@@ -1,17 +1,21 @@
 //! Places a machine on the steps of a rollout. Performs no I/O.
 
-use jiff::Timestamp;
-use nico_api::nixos_configuration::conditions::{BUILT, COPIED, EVALUATED};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::jiff::Timestamp;
+use nico_api::nixos_configuration::conditions::{BUILT, COPIED, EVALUATED, STALLED};
 use nico_api::nixos_configuration::{Attempt, Outcome, Step};
+use nico_api::reason::{ClusterReason, ConfigurationReason};
 use nico_api::{NixosConfiguration, condition};
-use nico_clusters::plan::annotations::RolloutAnnotations;
-use nico_clusters::plan::health_check::Phase;
-use nico_clusters::report::machine_state::{MachineState, ready_condition};
-use nico_clusters::report::status::MachineReport;
+
+use super::machine_state::{MachineState, ready_condition};
+use super::status::MachineReport;
+use crate::plan::annotations::RolloutAnnotations;
+use crate::plan::health_check::Phase;
 
 /// The steps that a machine takes in a rollout, in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Stage {
+#[expect(missing_docs, reason = "the names describe the variants")]
+pub enum Stage {
     Evaluate,
     Build,
     Copy,
@@ -22,30 +26,51 @@ pub(super) enum Stage {
 
 /// How a machine is doing at its stage. The order is that of importance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Status {
+#[expect(missing_docs, reason = "the names describe the variants")]
+pub enum Status {
     Failed,
     Running,
     Waiting,
     Done,
 }
 
-/// The position of one machine in a rollout.
-pub(super) struct Lane<'a> {
-    pub(super) machine: &'a MachineReport,
+/// A change that has failed on a machine.
+#[derive(Debug)]
+pub(super) struct Failure {
     pub(super) stage: Stage,
-    pub(super) status: Status,
-    /// The whole message of a failure.
-    pub(super) error: Option<String>,
+    pub(super) reason: String,
+    pub(super) message: String,
+    pub(super) commit: String,
+    pub(super) since: Option<Time>,
+}
+
+/// The position of one machine in a rollout.
+#[derive(Debug)]
+pub struct Lane<'a> {
+    /// The machine.
+    pub machine: &'a MachineReport,
+    /// The stage that the machine has reached.
+    pub stage: Stage,
+    /// How the machine is doing at that stage.
+    pub status: Status,
     /// What the running stage reports, such as `45% of 1.2 GB, 80 MB/s`.
-    pub(super) progress: Option<&'a str>,
+    pub progress: Option<&'a str>,
+    pub(super) configuration: Option<&'a NixosConfiguration>,
+    /// Whether the machine runs the current spec of its configuration.
+    pub(super) is_applied: bool,
+    /// The failure of the rollout on the machine, and then that of its rollback.
+    pub(super) failures: Vec<Failure>,
+    /// The last attempt, if it was for the commit that is being rolled out.
+    attempt: Option<&'a Attempt>,
     /// The time since which the Node has been healthy after its change.
-    pub(super) healthy_since: Option<Timestamp>,
+    healthy_since: Option<Timestamp>,
     /// The start of the attempt, and the ends of its evaluation, build and copy.
     marks: [Option<Timestamp>; 4],
 }
 
 impl Stage {
-    pub(super) const ALL: [Self; 6] = [
+    /// All stages, in order.
+    pub const ALL: [Self; 6] = [
         Self::Evaluate,
         Self::Build,
         Self::Copy,
@@ -84,35 +109,79 @@ impl Stage {
     }
 }
 
+impl Failure {
+    /// The failure that stopped the rollout of `target`.
+    fn recorded(annotations: &RolloutAnnotations, target: &str) -> Option<Self> {
+        let failure = annotations.failure.as_ref()?;
+        let (reason, message) = (failure.message.split_once(": "))
+            .filter(|(reason, _)| ConfigurationReason::parse(reason).is_some())
+            .unwrap_or((ClusterReason::NodeFailed.as_str(), &failure.message));
+        Some(Self {
+            stage: Stage::of_failure(&failure.step),
+            reason: reason.to_owned(),
+            message: message.to_owned(),
+            commit: target.to_owned(),
+            since: annotations.changing_since.map(Time),
+        })
+    }
+
+    /// The failure to apply the current spec. A host that is unreachable is a matter of the machine instead.
+    fn current(configuration: &NixosConfiguration) -> Option<Self> {
+        let ready = ready_condition(configuration).filter(|it| it.status != "True")?;
+        let status = configuration.status.as_ref()?;
+        let attempt = status.last_attempt.as_ref();
+        let attempt =
+            attempt.filter(|it| matches!(it.outcome, Some(Outcome::Failed | Outcome::RolledBack)));
+        let is_stalled = condition::is_true(&status.conditions, STALLED);
+        let is_off = ready.reason == ConfigurationReason::MachineNotReachable.as_str();
+        (is_stalled || attempt.is_some() && !is_off).then(|| Self {
+            stage: Stage::of(attempt.and_then(|it| it.step)),
+            reason: ready.reason.clone(),
+            message: super::activity::details(configuration, &ready.message),
+            commit: configuration.spec.reference.clone(),
+            since: Some(ready.last_transition_time.clone()),
+        })
+    }
+}
+
 impl<'a> Lane<'a> {
     /// `target` is the commit that is being rolled out.
-    pub(super) fn of(
+    pub fn of(
         machine: &'a MachineReport,
         configuration: Option<&'a NixosConfiguration>,
         target: &str,
     ) -> Self {
-        let annotations = configuration
-            .map(RolloutAnnotations::of)
-            .unwrap_or_default();
+        let annotations = configuration.map(RolloutAnnotations::without_previous);
+        let annotations = annotations.unwrap_or_default();
         let ready = configuration.and_then(ready_condition);
         let is_applied = ready.is_some_and(|it| it.status == "True");
-        let status = configuration
-            .filter(|_| ready.is_some())
-            .and_then(|it| it.status.as_ref());
+        let stored = configuration.and_then(|it| it.status.as_ref());
+        let status = stored.filter(|_| ready.is_some());
         let attempt = status.and_then(|it| it.last_attempt.as_ref());
-        let has_failed = |it: &&Attempt| {
-            !is_applied && matches!(it.outcome, Some(Outcome::Failed | Outcome::RolledBack))
-        };
-        let failed = attempt
-            .filter(has_failed)
-            .map(|it| (Stage::of(it.step), it.message.clone().unwrap_or_default()));
-        let failure = failed.or(annotations
-            .failure
-            .map(|it| (Stage::of_failure(&it.step), it.message)));
+        let recorded = Failure::recorded(&annotations, target);
+        let recorded = recorded.filter(|_| machine.state == MachineState::Failed);
+        let current = configuration.and_then(Failure::current);
+        let current = current.filter(|it| recorded.is_none() || it.commit != target);
+        let failures = Vec::from_iter(recorded.into_iter().chain(current));
         let running = attempt.filter(|it| it.outcome.is_none());
+        let is_staged = stored
+            .and_then(|it| it.staged.as_ref())
+            .is_some_and(|it| it.commit == target);
         let has_target = machine.revision.as_deref() == Some(target);
-        let (stage, state) = match (&failure, machine.state) {
-            (Some((stage, _)), _) => (*stage, Status::Failed),
+        let (stage, state) = match (failures.first(), machine.state) {
+            (Some(failure), _) => (failure.stage, Status::Failed),
+            // The attempt that activates a staged system repeats the first steps, which then take no time.
+            (_, MachineState::Joining) if is_staged && !is_applied => {
+                let is_released = configuration.is_some_and(|it| !it.spec.hold);
+                (
+                    Stage::Activate,
+                    if is_released {
+                        Status::Running
+                    } else {
+                        Status::Waiting
+                    },
+                )
+            }
             (_, MachineState::Preparing | MachineState::Joining) if running.is_some() => {
                 (Stage::of(running.and_then(|it| it.step)), Status::Running)
             }
@@ -128,9 +197,6 @@ impl<'a> Lane<'a> {
             }
             _ => (Stage::Evaluate, Status::Waiting),
         };
-        // The attempt that activates a staged system repeats the first steps, which then take no time.
-        let is_first =
-            configuration.is_some_and(|it| it.spec.hold) || machine.state == MachineState::Joining;
         let end = |kind: &str| {
             let condition =
                 condition::find(&status?.conditions, kind).filter(|it| it.status == "True");
@@ -141,19 +207,22 @@ impl<'a> Lane<'a> {
             machine,
             stage,
             status: state,
-            error: failure.map(|(_, message)| message),
+            configuration,
+            is_applied,
+            failures,
+            attempt: (stored.and_then(|it| it.last_attempt.as_ref()))
+                .filter(|it| it.commit.as_deref() == Some(target)),
             progress: running.and_then(|it| it.progress.as_deref()),
             healthy_since: match annotations.health_check.phase {
                 Phase::Healthy { since, .. } => Some(since),
                 _ => None,
             },
-            marks: [start, end(EVALUATED), end(BUILT), end(COPIED)]
-                .map(|it| it.filter(|_| is_first)),
+            marks: [start, end(EVALUATED), end(BUILT), end(COPIED)],
         }
     }
 
     /// Returns the status at any stage, or `None` for one that the machine has not reached.
-    pub(super) fn at(&self, stage: Stage) -> Option<Status> {
+    pub fn at(&self, stage: Stage) -> Option<Status> {
         match stage.cmp(&self.stage) {
             std::cmp::Ordering::Less => Some(Status::Done),
             std::cmp::Ordering::Equal => Some(self.status),
@@ -162,10 +231,15 @@ impl<'a> Lane<'a> {
     }
 
     /// Returns the seconds that a stage took or has taken so far, if the status records them.
-    pub(super) fn seconds(&self, stage: Stage, now: Timestamp) -> Option<i64> {
+    pub fn seconds(&self, stage: Stage, now: Timestamp) -> Option<i64> {
         let mark = |index: usize| self.marks.get(index).copied().flatten();
         let (start, end) = match (self.at(stage)?, stage) {
-            (Status::Done, _) => (mark(stage as usize)?, mark(stage as usize + 1)?),
+            (Status::Done, _) => {
+                if let Some(seconds) = self.attempt?.seconds.get(&format!("{stage:?}")) {
+                    return Some(*seconds);
+                }
+                (mark(stage as usize)?, mark(stage as usize + 1)?)
+            }
             (Status::Running, Stage::Verify) => (self.healthy_since?, now),
             (Status::Running, Stage::Activate) if self.machine.state == MachineState::Changing => {
                 (self.machine.since.as_ref()?.0, now)
@@ -179,7 +253,7 @@ impl<'a> Lane<'a> {
     }
 
     /// Returns the finished part and the whole of a running build or copy.
-    pub(super) fn fraction(&self) -> Option<(i64, i64)> {
+    pub fn fraction(&self) -> Option<(i64, i64)> {
         let progress = self.progress?;
         if let Some((percent, _)) = progress.split_once("% of ") {
             return Some((percent.rsplit(' ').next()?.parse().ok()?, 100));

@@ -1,0 +1,176 @@
+//! Explains the state of a cluster for all views. Performs no I/O.
+//!
+//! This file words the activity of the cluster and whether it serves. The notices come from [`failures`] of
+//! machines, from the cluster's [`conditions`], and from the [`requests`] of users and of Git.
+
+mod conditions;
+mod failures;
+mod requests;
+
+use std::cmp::Reverse;
+
+use nico_api::KubernetesCluster;
+use nico_api::explanation::{Explanation, Level, Notice};
+use nico_api::kubernetes_cluster::Phase;
+use nico_api::reason::{BlockerClass, ClusterReason};
+
+pub use failures::advice;
+
+use super::cause::Cause;
+use super::lane::{Lane, Stage, Status};
+use super::snapshot::Snapshot;
+use super::status::{ClusterReport, Concern};
+use super::text::{sentence, short};
+
+/// The inputs of one cluster's explanation.
+pub(super) struct Subject<'a> {
+    pub(super) snapshot: &'a Snapshot,
+    pub(super) cluster: &'a KubernetesCluster,
+    pub(super) report: &'a ClusterReport,
+    /// The control plane nodes, the workers, and the machines that are leaving.
+    pub(super) lanes: Vec<Lane<'a>>,
+}
+
+impl Subject<'_> {
+    pub(super) fn explain(&self) -> Explanation {
+        let mut notices = failures::of_changes(self);
+        notices.extend(failures::of_nodes(self));
+        // An outage comes before its consequences.
+        notices.splice(..0, conditions::notices(self, &notices));
+        notices.extend(requests::notices(self));
+        notices.sort_by_key(|it| Reverse(it.level));
+        let (ready, total) = self.report.nodes();
+        Explanation {
+            namespace: self.report.namespace.clone(),
+            cluster: self.report.name.clone(),
+            activity: sentence(&self.activity(&notices)),
+            in_progress: self.report.rollout.is_some()
+                || self.report.running().is_none()
+                || self.is_deleted()
+                || self.concern(ClusterReason::Restoring).is_some(),
+            service: sentence(&self.service()),
+            healthy: ready == total && !self.report.silent && self.report.running().is_some(),
+            notices,
+        }
+    }
+
+    fn is_deleted(&self) -> bool {
+        self.report.phase == Some(Phase::Deleting)
+    }
+
+    /// Returns the condition with this reason and the shortest message. The others only add to it.
+    fn concern(&self, reason: ClusterReason) -> Option<&Concern> {
+        let concerns = self.report.waits_for.iter();
+        let concerns = concerns.filter(|it| it.reason == reason.as_str());
+        concerns.min_by_key(|it| it.message.len())
+    }
+
+    /// Returns a `nico` command line about the object `name`, in backticks.
+    fn command(&self, verb: &str, name: &str) -> String {
+        match self.report.namespace.as_str() {
+            "default" => format!("`nico {verb} {name}`"),
+            namespace => format!("`nico {verb} {name} --namespace {namespace}`"),
+        }
+    }
+
+    fn activity(&self, notices: &[Notice]) -> String {
+        let report = self.report;
+        let target = short(report.target().unwrap_or_default());
+        let first_line = |it: &Concern| Cause::of(&it.message).headline;
+        if let Some(restore) = self.concern(ClusterReason::Restoring) {
+            return format!("restoring the cluster: {}", first_line(restore));
+        }
+        let has_problems = notices.iter().any(|it| it.level > Level::Info);
+        let doing = self.running_stages().or_else(|| {
+            let mut blockers = report.blockers.iter();
+            let blocker =
+                blockers.find(|it| BlockerClass::of(&it.reason) != BlockerClass::Restarting);
+            let blocker = blocker.map(|it| Cause::of(&it.message).headline);
+            // A notice has the cause already.
+            (blocker.or_else(|| report.waits_for.first().map(first_line))).filter(|_| !has_problems)
+        });
+        let with = |task: String| match &doing {
+            Some(doing) => format!("{task}: {doing}"),
+            None => task,
+        };
+        let has_failed = report.phase == Some(Phase::Failed);
+        let is_idle = self.lanes.iter().all(|it| it.status != Status::Running);
+        match (&report.rollout, report.running()) {
+            _ if self.is_deleted() => with("deleting the cluster".to_owned()),
+            _ if report.phase.is_none() => "waiting for the operator".to_owned(),
+            (_, None) if has_failed => "the creation of the cluster has stopped".to_owned(),
+            (_, None) => with("creating the cluster".to_owned()),
+            (Some(_), _) if has_failed => format!("the rollout of {target} has stopped"),
+            (Some(_), _) if self.cluster.is_paused() && is_idle => {
+                format!("the rollout of {target} is paused")
+            }
+            (Some(rollout), _) if rollout.changed == Some(0) => {
+                format!("commit {target} changes no system, so no node is drained or restarted")
+            }
+            (Some(_), _) if doing.is_none() && has_problems => {
+                format!("the rollout of {target} is waiting")
+            }
+            (Some(_), _) if report.rollback.is_some() => with(format!("rolling back to {target}")),
+            (Some(_), _) => with(format!("rolling out {target}")),
+            (None, Some(running)) => match doing.filter(|_| !report.ready) {
+                Some(doing) => doing,
+                None => format!("commit {} is deployed", short(running)),
+            },
+        }
+    }
+
+    /// Names the machines at each stage that is running, such as `verifying w-03, activating w-04`.
+    fn running_stages(&self) -> Option<String> {
+        let at = |stage: Stage| {
+            let lanes = self.lanes.iter();
+            let lanes = lanes.filter(|it| it.status == Status::Running && it.stage == stage);
+            let names = Vec::from_iter(lanes.map(|it| it.machine.name.clone()));
+            (!names.is_empty()).then(|| format!("{} {}", stage.participle(), listed(&names)))
+        };
+        let stages = Vec::from_iter(Stage::ALL.into_iter().rev().filter_map(at));
+        (!stages.is_empty()).then(|| stages.join(", "))
+    }
+
+    fn service(&self) -> String {
+        let report = self.report;
+        let (ready, total) = report.nodes();
+        let nodes = format!("{ready} of {total} nodes are ready");
+        let members = || report.members();
+        match report.running() {
+            _ if self.is_deleted() => "the cluster is being shut down".to_owned(),
+            _ if self.concern(ClusterReason::EtcdQuorumLost).is_some() => {
+                "the cluster's API is down, and Pods that are running keep running".to_owned()
+            }
+            _ if report.silent => "NICO cannot tell whether the cluster serves".to_owned(),
+            None => format!("the cluster has not been ready yet, and {nodes}"),
+            Some(_) if report.control_plane.ready_nodes == 0 => {
+                "the cluster does not serve: no control plane node is ready".to_owned()
+            }
+            Some(running) if report.target() == Some(running) => {
+                format!("the cluster runs {}, and {nodes}", short(running))
+            }
+            Some(running) => {
+                let kept =
+                    members().filter(|it| it.revision.as_deref().is_none_or(|it| it == running));
+                match (kept.count(), short(running)) {
+                    (kept, running) if kept == members().count() => {
+                        format!("the cluster still runs {running}, and {nodes}")
+                    }
+                    (kept, running) => {
+                        format!("{nodes}, and {running} is still on {kept} of {total}")
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Names up to three machines, and counts more.
+fn listed(names: &[String]) -> String {
+    match names {
+        [] => String::new(),
+        [only] => only.clone(),
+        [rest @ .., last] if names.len() <= 3 => format!("{} and {last}", rest.join(", ")),
+        _ => format!("{} machines", names.len()),
+    }
+}

@@ -1,0 +1,99 @@
+//! The notices about what users have asked for: a push that was not applied, a removal, a rollback and a pause.
+
+use kube::ResourceExt;
+use nico_api::explanation::{Level, Notice};
+use nico_api::git_sync::{READY, Severity, managed_by};
+use nico_api::reason::{ClusterReason, SyncReason};
+use nico_api::{GitSync, condition};
+use nico_terminal::text::printable;
+
+use super::Subject;
+use crate::report::cause::Cause;
+use crate::report::text::short;
+
+pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
+    let report = subject.report;
+    if subject.is_deleted() {
+        return vec![];
+    }
+    let sync = managed_by(&subject.cluster.metadata);
+    let sync = sync.and_then(|it| subject.snapshot.syncs.get(&report.namespace, it));
+    let pin = report.rollback.as_ref().map(|pin| {
+        let (commit, newer) = (short(&pin.commit), short(&pin.instead_of));
+        let cancel = subject.command("rollback", &format!("{} --cancel", report.name));
+        Notice {
+            reason: "Pinned".to_owned(),
+            what: format!("the cluster is pinned to {commit} instead of {newer}"),
+            commit: Some(pin.commit.clone()),
+            next_step: format!("Push a fix, or end the rollback with {cancel}."),
+            ..Notice::default()
+        }
+    });
+    let pause = subject.cluster.is_paused().then(|| Notice {
+        reason: ClusterReason::Paused.to_string(),
+        what: "the cluster is paused".to_owned(),
+        next_step: format!(
+            "No machine is changed until you run {}.",
+            subject.command("resume", &report.name)
+        ),
+        ..Notice::default()
+    });
+    let of_sync = [
+        sync.and_then(rejection),
+        sync.and_then(|it| removal(subject, it)),
+    ];
+    of_sync.into_iter().chain([pin, pause]).flatten().collect()
+}
+
+/// The latest commit does not reach the cluster, because its Git sync has failed.
+fn rejection(sync: &GitSync) -> Option<Notice> {
+    let status = sync
+        .status
+        .as_ref()
+        .filter(|_| sync.summary().severity == Severity::Error)?;
+    let ready = condition::find(&status.conditions, READY)?;
+    let notice = Notice {
+        level: Level::Error,
+        reason: ready.reason.clone(),
+        sync: Some(sync.name_any()),
+        since: Some(ready.last_transition_time.clone()),
+        ..Notice::default()
+    };
+    let mut errors = status.errors.iter().map(|it| printable(it));
+    Some(match (errors.next(), &status.last_attempted_commit) {
+        (Some(first), Some(commit)) if ready.reason == SyncReason::InvalidManifests.as_str() => {
+            Notice {
+                what: format!("commit {} was rejected", short(commit)),
+                cause: first,
+                details: errors.collect(),
+                commit: Some(commit.clone()),
+                next_step: "Fix the manifest, and push. Nothing of this commit was applied."
+                    .to_owned(),
+                ..notice
+            }
+        }
+        _ => Notice {
+            what: "the Git sync has failed".to_owned(),
+            cause: Cause::of(&ready.message).headline,
+            next_step: "Repair the cause. No commit is deployed until the sync works again."
+                .to_owned(),
+            ..notice
+        },
+    })
+}
+
+fn removal(subject: &Subject<'_>, sync: &GitSync) -> Option<Notice> {
+    let object = format!("KubernetesCluster/{}", subject.report.name);
+    let is_removed = sync.status.as_ref()?.pending_removals.contains(&object);
+    is_removed.then(|| Notice {
+        level: Level::Warning,
+        reason: "RemovedFromGit".to_owned(),
+        what: format!("{object} was removed from Git"),
+        sync: Some(sync.name_any()),
+        next_step: format!(
+            "Delete the cluster with `{}`, or put its manifest back.",
+            sync.removal_command(&object)
+        ),
+        ..Notice::default()
+    })
+}
