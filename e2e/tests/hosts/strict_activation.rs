@@ -264,7 +264,7 @@ async fn a_part_of_the_activation_script_that_fails_is_told_and_undoes_nothing()
     ensure!(one.by_hand(&first, "test")? == 0);
 
     let status = apply(&one, &second).await?;
-    let remark = status.remark.context("a remark")?;
+    let remark = one.with_log(status.remark.context("a remark")?).await?;
     ensure!(remark.contains("activation script failed"), "{remark}");
     ensure!(remark.contains("the key server is away"), "{remark}");
 
@@ -274,7 +274,7 @@ async fn a_part_of_the_activation_script_that_fails_is_told_and_undoes_nothing()
     let system = one.staged(&third, json!({})).await?;
     ensure!(one.by_hand(&system, "test")? == 4);
     let status = apply(&one, &third).await?;
-    let remark = status.remark.context("a remark")?;
+    let remark = one.with_log(status.remark.context("a remark")?).await?;
     ensure!(remark.contains("user activation for 0 failed"), "{remark}");
     let events = events(&one).await?;
     ensure!(!events.contains("RolledBack"), "{events}");

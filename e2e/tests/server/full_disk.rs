@@ -92,7 +92,7 @@ async fn a_full_disk_is_reported_everywhere_and_writes_resume_without_a_restart(
     let link = laptop.nico("server login")?;
     browse(&laptop, "jar", &link, Some(""), 303)?;
     browse(&laptop, "other", &link, Some(""), 401)?;
-    let page = browse(&laptop, "jar", &format!("{url}/ui/machines"), None, 200)?;
+    let page = browse(&laptop, "jar", &format!("{url}/ui/"), None, 200)?;
     for words in ["is full", "is not in PATH", "before"] {
         ensure!(page.contains(words), "{words} in {page}");
     }

@@ -244,7 +244,9 @@ async fn six_commands_create_a_cluster_and_pushes_change_and_extend_it() -> Resu
         !status.contains("cannot check the current context"),
         "{status}"
     );
-    browser.open("")?;
+    // A command of the manual has ended all sessions.
+    let link = laptop.nico("server login")?;
+    let browser = Browser::log_in(laptop.sandbox()?, link.trim(), true).await?;
     browser.shows("The repository has no cluster now").await?;
     running.stop().await
 }

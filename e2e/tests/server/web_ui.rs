@@ -223,7 +223,7 @@ async fn create_rollout(client: &Client, names: &[String]) -> Result<()> {
     let (old, new, parameters) = ("a".repeat(40), "b".repeat(40), PatchParams::default());
     let clusters: Api<KubernetesCluster> = Api::default_namespaced(client.clone());
     let (control_plane, workers) = names.split_at(3);
-    let spec = json!({"gitRepo": "file:///none", "controlPlane": {"machines": control_plane}, "dataPlane": {"machines": workers}});
+    let spec = json!({"gitRepo": "file:///none", "controlPlane": {"machines": control_plane}, "dataPlane": {"machineSelector": {}, "count": workers.len()}});
     let cluster = serde_json::from_value(json!({"metadata": {"name": "home"}, "spec": spec}))?;
     let owner = clusters
         .create(&PostParams::default(), &cluster)
@@ -250,8 +250,7 @@ async fn create_rollout(client: &Client, names: &[String]) -> Result<()> {
         let is_done = (3..603).contains(&index);
         let metadata =
             json!({"name": name, "labels": {labels::CLUSTER: "home"}, "ownerReferences": [owner]});
-        let spec =
-            json!({"flake": "#a", "ref": new, "machineRef": {"name": name}, "hold": !is_done});
+        let spec = json!({"gitRepo": "file:///none", "flake": "#a", "ref": new, "machineRef": {"name": name}, "hold": !is_done});
         let configuration = serde_json::from_value(json!({"metadata": metadata, "spec": spec}))?;
         configurations
             .create(&PostParams::default(), &configuration)

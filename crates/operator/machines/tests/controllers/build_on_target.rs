@@ -47,8 +47,7 @@ async fn a_host_builds_its_own_system_and_reports_build_errors() {
     let failed = cluster.wait_for_reason("web", "BuildFailed").await;
     let text = message(&failed, BUILT);
     assert!(!text.contains("no such luck"), "{text}");
-    let secret = secrets.get(&log::secret_name(&failed)).await.unwrap();
-    let stored = log::read(&secret, &text).unwrap();
+    let stored = cluster.message_with_log(&failed, BUILT).await;
     assert!(stored.contains("no such luck"), "{stored}");
     assert_eq!(lab.activations().len(), 1);
 }

@@ -218,7 +218,7 @@ async fn a_failed_activation_restores_the_previous_files() {
     .await;
     let attempt = failed.status.as_ref().unwrap().last_attempt.clone();
     assert_eq!(attempt.unwrap().outcome, Some(Outcome::RolledBack));
-    let text = message(&failed, READY);
+    let text = cluster.message_with_log(&failed, READY).await;
     assert!(text.contains("the token is refused"), "{text}");
     // The old system was reactivated with the old files, and the new files were removed.
     assert_eq!(lab.on_host("tail -n 1 /var/log/switches"), "test first");

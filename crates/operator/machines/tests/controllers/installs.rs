@@ -480,10 +480,11 @@ async fn a_mistake_in_the_flake_is_found_before_the_installation_starts() {
             attempt.is_some_and(|it| it.commit.as_ref() == Some(&commit) && it.outcome.is_some())
         })
         .await;
+        let text = lab.cluster.message_with_log(&failed, READY).await;
         let status = failed.status.unwrap();
         let ready = condition::find(&status.conditions, READY).unwrap();
         assert_eq!(ready.reason, reason, "{ready:?}");
-        assert!(ready.message.contains(expected), "{ready:?}");
+        assert!(text.contains(expected), "{text}");
         assert_eq!(status.full_install_started_time, None);
     }
     assert_eq!(lab.runs(), 0);

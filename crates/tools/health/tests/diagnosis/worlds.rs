@@ -83,10 +83,7 @@ fn a_layer_alone_has_the_same_issues_for_the_same_reasons() {
 #[test]
 fn each_failure_of_the_list_is_found_in_its_worlds_or_has_a_reason() {
     const FAILURES: usize = 38;
-    let page = include_str!("../../../../../docs/develop/testing.md");
-    let (_, list) = page
-        .split_once("## Failures that `nico health` must find")
-        .expect("the list is there");
+    let list = include_str!("../failures.md");
     let rows = list.lines().filter(|line| line.starts_with("| "));
     let rows: Vec<Vec<&str>> = rows
         .map(|row| row.trim_matches('|').split('|').map(str::trim).collect())

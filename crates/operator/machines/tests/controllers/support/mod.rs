@@ -11,16 +11,17 @@ use std::process::Command;
 use std::time::Duration;
 
 use futures::StreamExt;
+use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::api::{Api, DeleteParams, Patch, PatchParams, PostParams};
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Client, Resource, ResourceExt};
-use nico_api::condition;
 use nico_api::machine::conditions::REACHABLE;
 use nico_api::nixos_configuration::conditions::READY;
 use nico_api::{Machine, NixosConfiguration};
+use nico_api::{condition, log};
 use nico_machines::{Metrics, Settings};
 use nico_runtime::context::Context;
 use nico_runtime::events::Events;
@@ -202,6 +203,18 @@ impl Cluster {
         api.patch(&name, &parameters, &Patch::Apply(&manifest))
             .await
             .unwrap();
+    }
+
+    /// Returns the message of a condition, followed by the stored log that belongs to it.
+    pub async fn message_with_log(&self, configuration: &NixosConfiguration, kind: &str) -> String {
+        let message = message(configuration, kind);
+        let secrets = Api::<Secret>::default_namespaced(self.client.clone());
+        let secret = secrets
+            .get_opt(&log::secret_name(configuration))
+            .await
+            .unwrap();
+        let stored = secret.as_ref().and_then(|it| log::read(it, &message));
+        format!("{message}\n{}", stored.unwrap_or_default())
     }
 
     pub async fn secret(&self, name: &str, key: &str, value: &str) {
