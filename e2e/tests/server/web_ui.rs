@@ -202,6 +202,8 @@ async fn stop_operator(laptop: &Laptop, server: &Process) -> Result<()> {
 async fn load(browser: &Browser, path: &str) -> Result<(u64, Vec<u64>)> {
     let mut paints = vec![];
     for _ in 0..5 {
+        // Ends the live updates of the previous view.
+        browser.open("logo.svg")?;
         browser.open(path)?;
         browser
             .holds("performance.getEntriesByType('paint').length > 1")

@@ -89,9 +89,9 @@ impl Subject<'_> {
             // A notice has the cause already.
             (blocker.or_else(|| report.waits_for.first().map(first_line))).filter(|_| !has_problems)
         });
-        let with = |task: String| match &doing {
+        let with = |task: String| match doing.as_deref() {
+            None | Some("") => task,
             Some(doing) => format!("{task}: {doing}"),
-            None => task,
         };
         let has_failed = report.phase == Some(Phase::Failed);
         let is_idle = self.lanes.iter().all(|it| it.status != Status::Running);

@@ -37,6 +37,16 @@ function updateChildren(shown, desired) {
   while (shown.childNodes.length > children.length) shown.lastChild.remove();
 }
 
+// All pending machines share one form, so Enter has to choose the button of its own row.
+main.addEventListener("keydown", (event) => {
+  if (event.key !== "Enter" || event.isComposing || !event.target.matches(".fields input")) return;
+  event.preventDefault();
+  event.target.closest(".fields").querySelector("button").click();
+});
+
+// The first update repeats the whole view, so it must not compete with the first paint.
+await new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
+
 const events = new EventSource(`/ui/events?view=${view}`);
 
 events.onmessage = ({ data }) => {
@@ -51,10 +61,3 @@ events.onerror = () => {
   const isClosed = events.readyState === EventSource.CLOSED;
   connection.textContent = isClosed ? "Disconnected: reload the page" : "Reconnecting…";
 };
-
-// All pending machines share one form, so Enter has to choose the button of its own row.
-main.addEventListener("keydown", (event) => {
-  if (event.key !== "Enter" || event.isComposing || !event.target.matches(".fields input")) return;
-  event.preventDefault();
-  event.target.closest(".fields").querySelector("button").click();
-});

@@ -12,7 +12,7 @@ use super::super::layout::{Section, View};
 use super::Reports;
 use super::overview::GROUPS;
 
-const MACHINES_PER_PAGE: usize = 100;
+const MACHINES_PER_PAGE: usize = 50;
 
 /// Maximum length in bytes of a message in the list. The machine's own view shows it in full.
 const MAX_MESSAGE_BYTES: usize = 120;

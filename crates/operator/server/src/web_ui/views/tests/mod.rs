@@ -500,7 +500,7 @@ fn views_of_1000_machines_are_small_and_keep_what_matters() {
     );
     assert_shows(
         &visit.page("machines", |it| it.machines()),
-        &["1–100 of 1000", "NixOS 25.05"],
+        &["1–50 of 1000", "NixOS 25.05"],
     );
     for (query, rows) in [
         ("q=FRA1-099+n100", 8),
