@@ -31,6 +31,8 @@ pub(super) struct Evidence {
     pub(super) has_lost_data: Option<bool>,
     /// Whether the host has booted an installer.
     pub(super) is_installer: bool,
+    /// Whether the host runs Kubernetes, but not the cluster's distribution.
+    pub(super) is_foreign: bool,
     /// Whether the Machine's status names a commit that was applied, and not removed since.
     pub(super) has_applied_commit: bool,
     /// Whether the configuration was restored from a backup, and so is no record of what the host has run.
@@ -53,6 +55,8 @@ impl Evidence {
             has_new_machine_id: view.has_new_machine_id(),
             has_lost_data: has_lost_data(inventory, name),
             is_installer: system == Some(OperatingSystem::Installer),
+            is_foreign: (view.inspected().zip(inventory.distribution))
+                .is_some_and(|(host, own)| !host.is_empty() && host.distribution != Some(own)),
             has_applied_commit: status.is_some_and(|it| it.applied_commit.is_some()),
             is_orphan: (observed.orphans.iter()).any(|it| Some(&it.name) == configuration),
         }

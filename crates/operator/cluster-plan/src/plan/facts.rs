@@ -37,7 +37,7 @@ pub(crate) struct Facts {
     pub(crate) is_member: Truth,
     /// Whether etcd runs on the host, with or without a quorum.
     pub(crate) runs_etcd: Truth,
-    /// Whether the host has etcd data.
+    /// Whether the host has etcd data that may be this cluster's.
     pub(crate) has_data: Truth,
     /// Whether the host has been reinstalled since its Node registered.
     pub(crate) is_reinstalled: Truth,
@@ -68,7 +68,9 @@ pub(crate) enum Repair {
 impl Facts {
     /// Derives the facts from the observations of a machine, its host and the etcd cluster.
     pub(super) fn of(machine: &MachineState, host: &Evidence, etcd: Option<&Membership>) -> Self {
+        let is_listed = etcd.is_some_and(|it| it.peer_of(&machine.machine).is_some());
         let (has_data, runs_etcd) = match host.etcd {
+            _ if host.is_foreign && !is_listed && !machine.is_registered() => (No, No),
             LocalEtcd::Running(_) => (Yes, Yes),
             LocalEtcd::Down(_) => (Yes, No),
             LocalEtcd::NoData => (No, No),
@@ -98,7 +100,7 @@ impl Facts {
                 None => Unknown,
             },
             is_member: match etcd {
-                Some(etcd) if etcd.peer_of(&machine.machine).is_some() => Yes,
+                Some(_) if is_listed => Yes,
                 Some(etcd) if etcd.is_reliable() => No,
                 Some(_) | None if machine.role == Role::Worker => No,
                 Some(_) | None => Unknown,

@@ -8,7 +8,7 @@ use nico_api::reason::ClusterReason;
 use nico_api::{NixosConfiguration, condition};
 use nico_distribution::{ApiServer, Inspection, LocalEtcd};
 
-use crate::observed::{Observed, OwnedSecret, Workload};
+use crate::observed::{Observed, Workload};
 use crate::role::Role;
 
 use super::deletion::role_of;
@@ -52,14 +52,13 @@ fn may_exist(observed: &Observed, status: &KubernetesClusterStatus) -> bool {
     }
 }
 
-/// A restore may leave nothing but old claims and older copies of Secrets.
+/// A restore may leave nothing but old claims, or older copies of Secrets.
 fn is_restored(observed: &Observed) -> bool {
     let created = observed.cluster.creation_timestamp().map(|it| it.0);
-    let copies = &observed.secrets.copies;
-    let has_secrets = !copies.is_empty() || matches!(observed.join_token, OwnedSecret::Ours { .. });
+    let mut copies = observed.secrets.copies.values();
     let mut machines = observed.machines.values();
-    copies.values().any(|copy| copy.created < created)
-        || has_secrets && machines.any(|it| observed.had_role(it, Role::ControlPlane))
+    copies.any(|copy| copy.created < created)
+        || machines.any(|it| observed.had_role(it, Role::ControlPlane))
 }
 
 /// False only if every control plane host has been inspected, and has neither etcd data nor a working API server.

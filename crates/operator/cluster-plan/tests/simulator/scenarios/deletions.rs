@@ -186,3 +186,45 @@ fn a_second_init_node_is_stopped_when_the_machine_of_the_first_returns() {
         converges(&setup, &events);
     }
 }
+
+/// Found by seed 9100089.
+#[test]
+fn a_restore_without_any_secret_generates_no_token_for_running_hosts() {
+    for distribution in [K3s, Kubeadm, K0s, Unknown] {
+        let events = [
+            Event::LoseCopies(0),
+            Event::LoseToken(0),
+            Event::Restore { with_owners: true },
+            Event::DeleteKubeconfig(0),
+            run(10, 17),
+        ];
+        converges(&Setup::one_cluster(distribution, 1, 3), &events);
+    }
+}
+
+/// Found by seed 9100143.
+#[test]
+fn a_host_of_another_distribution_is_not_readopted_to_end_an_outage() {
+    let mut setup = Setup::one_cluster(K3s, 3, 0);
+    let other = Setup::one_cluster(Unknown, 1, 0);
+    setup.clusters.extend(other.clusters);
+    let events = [
+        Event::Restore { with_owners: true },
+        Event::Operate(1),
+        Event::DeleteCluster(1),
+        run(10, 17),
+        Event::ToggleMachine(0),
+        Event::Operate(0),
+        Event::PowerOff(0),
+        Event::PowerOff(1),
+        Event::PowerOff(2),
+        run(20, 30),
+    ];
+    let mut world = world_after(&setup, &events);
+    let (cluster, foreign) = (&world.clusters[0], "m-003".parse().unwrap());
+    let configuration = cluster.configuration_of(&foreign);
+    let mut annotations = configuration.iter().flat_map(|it| &it.metadata.annotations);
+    assert!(cluster.selects(&foreign), "{}", world.recent_log());
+    assert!(!annotations.any(|it| it.contains_key(nico_api::labels::RESTORED)));
+    world.recover_and_converge().unwrap();
+}
