@@ -20,7 +20,7 @@ const BROKEN_PACKAGE: &str = r#"environment.etc."probe".text = toString (derivat
 });"#;
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes about seven minutes; run it with ./scripts/test --long"]
+#[ignore = "takes about eight minutes; run it with ./scripts/test --long"]
 async fn every_view_names_the_cause_of_a_failure_until_it_is_over() -> Result<()> {
     if skipped_without(&[browser::PROGRAMS, PROGRAMS].concat()) {
         return Ok(());

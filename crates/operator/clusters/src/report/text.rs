@@ -69,7 +69,7 @@ pub fn cluster_tone(cluster: &ClusterReport) -> Tone {
     match cluster.phase {
         Some(Phase::Ready) if cluster.ready => Tone::Good,
         Some(Phase::Failed) => Tone::Bad,
-        _ if cluster.silent => Tone::Bad,
+        _ if cluster.silent || cluster.state() == "Degraded" => Tone::Bad,
         _ => Tone::Busy,
     }
 }

@@ -145,7 +145,11 @@ pub(super) fn of_nodes(subject: &Subject<'_>) -> Vec<Notice> {
         let name = &lane.machine.name;
         let machine = subject.snapshot.machines.get(&report.namespace, name);
         let (cause, reason) = match machine.and_then(unreachable) {
-            Some(ssh) => (&*ssh.message, Some(&*ssh.reason)),
+            // The next step replaces the advice that ends the message.
+            Some(ssh) => match (advice(&ssh.reason), ssh.message.split_once("; ")) {
+                (Some(_), Some((cause, _))) => (cause, Some(&*ssh.reason)),
+                _ => (&*ssh.message, Some(&*ssh.reason)),
+            },
             None => (why_not_ready(subject, name), None),
         };
         (lane, Cause::of(cause.trim_end_matches('.')), reason)
@@ -200,7 +204,7 @@ pub fn advice(reason: &str) -> Option<&'static str> {
         AuthenticationFailed => {
             Some("Authorize the key that `nico machines key` prints on the host.")
         }
-        ConnectionRefused => Some("Start sshd on the host, and open its port."),
+        ConnectionRefused => Some("Start sshd on the host, or correct `spec.sshPort`."),
         Unreachable | TimedOut | DnsFailure => {
             Some("Check that the host is on, and that NICO can reach its address.")
         }
