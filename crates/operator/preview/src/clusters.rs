@@ -326,11 +326,13 @@ impl Previewer<'_> {
         }
         let new = match sync {
             Some(_) => parse_synced(&new)?,
-            None => checked(
-                &new,
-                parse_readable(&new),
-                "the API server would reject this revision",
-            )?,
+            // Another tool applies these manifests, and may merge them with others first.
+            None => {
+                let manifests = parse_readable(&new);
+                let errors = nico_sync::unknown_fields(&new, &manifests);
+                refuse(&errors, "the API server would reject this revision")?;
+                manifests
+            }
         };
         let applied = manifests::apply(observed, &parse_readable(&old), &new)?;
         if applied.is_removed {
@@ -358,20 +360,14 @@ fn parse_synced(files: &[File]) -> Result<Vec<Manifest>, Error> {
         let errors = Vec::from_iter(errors.iter().map(ToString::to_string)).join("\n");
         Error::Other(format!("{REJECTED}:\n{errors}"))
     })?;
-    checked(files, manifests, REJECTED)
+    refuse(&nico_sync::schema_errors(files, &manifests), REJECTED)?;
+    Ok(manifests)
 }
 
-/// Returns the manifests, unless one of them violates its schema.
-fn checked(
-    files: &[File],
-    manifests: Vec<Manifest>,
-    consequence: &str,
-) -> Result<Vec<Manifest>, Error> {
-    match nico_sync::schema_errors(files, &manifests)
-        .join("\n")
-        .as_str()
-    {
-        "" => Ok(manifests),
+/// Fails if there are any errors.
+fn refuse(errors: &[String], consequence: &str) -> Result<(), Error> {
+    match errors.join("\n").as_str() {
+        "" => Ok(()),
         errors => Err(Error::Other(format!("{consequence}:\n{errors}"))),
     }
 }

@@ -40,5 +40,5 @@ pub use client::{
 };
 pub use controller::{Settings, run};
 pub use metrics::{DESCRIPTIONS, Metrics};
-pub use schemas::schema_errors;
+pub use schemas::{schema_errors, unknown_fields};
 pub use validation::validate;

@@ -11,6 +11,22 @@ use crate::manifests::{File, locate};
 /// Returns the errors for which the API server would refuse the NICO resources among `manifests`, which were read
 /// from `files`. Each starts with its file and line.
 pub fn schema_errors(files: &[File], manifests: &[Manifest]) -> Vec<String> {
+    errors(files, manifests, problems)
+}
+
+/// Like [`schema_errors`], for manifests that may be patches, and so may lack required fields.
+pub fn unknown_fields(files: &[File], manifests: &[Manifest]) -> Vec<String> {
+    errors(files, manifests, |schema, object| prune(schema, object).1)
+}
+
+/// The path and the description of an invalid field.
+type Problem = (String, String);
+
+fn errors(
+    files: &[File],
+    manifests: &[Manifest],
+    problems: fn(&Schema, &Value) -> Vec<Problem>,
+) -> Vec<String> {
     let mut errors = Vec::new();
     for (_, crd) in crds::all() {
         let (kind, version) = (&crd.spec.names.kind, &crd.spec.versions[0]);
@@ -40,14 +56,18 @@ pub fn schema_errors(files: &[File], manifests: &[Manifest]) -> Vec<String> {
         .collect()
 }
 
-/// Returns the path and the description of each invalid field.
-fn problems(schema: &Schema, object: &Value) -> Vec<(String, String)> {
+/// Returns the object as the API server would store it, and its unknown fields.
+fn prune(schema: &Schema, object: &Value) -> (Value, Vec<Problem>) {
     let mut object = object.clone();
     // An exported manifest has a status, which is not applied.
     object.as_object_mut().map(|it| it.shift_remove("status"));
     let unknown = schema.prune(&mut object).into_iter();
-    let mut problems =
-        Vec::from_iter(unknown.map(|field| (field.clone(), format!("unknown field {field}"))));
+    let unknown = unknown.map(|field| (field.clone(), format!("unknown field {field}")));
+    (object, unknown.collect())
+}
+
+fn problems(schema: &Schema, object: &Value) -> Vec<Problem> {
+    let (mut object, mut problems) = prune(schema, object);
     schema.apply_defaults(&mut object);
     // A cause without a field only says that further rules were skipped.
     let causes = schema.validate(&object, None).causes.into_iter();
@@ -65,6 +85,21 @@ fn problems(schema: &Schema, object: &Value) -> Vec<(String, String)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_patch_may_lack_required_fields_but_has_no_unknown_ones() {
+        let text = "apiVersion: nico.homystack.com/v1alpha1\nkind: KubernetesCluster\nmetadata: {name: home}\n\
+                    spec: {dataPlane: {cuont: 1}}\n";
+        let files = [File {
+            path: "a.yaml".to_owned(),
+            content: text.into(),
+        }];
+        let manifests = crate::manifests::read(&files, None).unwrap();
+        assert_eq!(
+            unknown_fields(&files, &manifests),
+            ["a.yaml:4: KubernetesCluster/home: unknown field spec.dataPlane.cuont"]
+        );
+    }
 
     #[test]
     fn a_manifest_is_checked_as_the_api_server_would() {
