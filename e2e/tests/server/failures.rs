@@ -120,6 +120,8 @@ async fn a_rollout(laptop: &Laptop, browser: &Browser) -> Result<()> {
     }
     browser.photograph_page("rollout")?;
     browser.emulate(360, "light")?;
+    let fits = "document.documentElement.scrollWidth <= 360";
+    browser.holds(fits).await?;
     browser.photograph_page("rollout-phone")?;
     browser.open("access")?;
     browser.photograph_page("access-phone")?;
@@ -127,9 +129,9 @@ async fn a_rollout(laptop: &Laptop, browser: &Browser) -> Result<()> {
     browser.open(CLUSTER)?;
     rolled_out(laptop).await?;
     browser.shows("Current revision").await?;
-    // Four of the six stages keep their times.
+    // Every stage of every machine keeps its time.
     browser
-        .holds("document.querySelectorAll('td.done span:not([role])').length === 20")
+        .holds("document.querySelectorAll('td.done span:not([role])').length === 30")
         .await
 }
 

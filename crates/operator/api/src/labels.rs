@@ -24,6 +24,10 @@ pub const PREVIOUS_SPEC: &str = "nico.homystack.com/previous-spec";
 /// (RFC 3339). Removed when the update is complete and the Node is Ready.
 pub const CHANGING_SINCE: &str = "nico.homystack.com/changing-since";
 
+/// Annotation on a NixosConfiguration: the seconds that the drain and the health check of its last update
+/// took, as JSON.
+pub const UPDATE_SECONDS: &str = "nico.homystack.com/update-seconds";
+
 /// Annotation on a NixosConfiguration: the rollout that failed on this machine, with the failed
 /// step and its message, as JSON. Removed once another rollout has reached the machine, or has ended.
 pub const FAILED_ROLLOUT: &str = "nico.homystack.com/failed-rollout";

@@ -17,7 +17,7 @@
 //! - [`health_check`]: the evidence that a node is healthy after a change; [`version`]: Kubernetes versions
 //! - [`renewal`]: replaces the published kubeconfig
 //! - [`rollout`]: the next steps of a rollout; [`annotations`]: the annotations that store a rollout's
-//!   progress; [`attempt`]: the hash that identifies a rollout
+//!   progress; [`attempt`]: the hash that identifies a rollout; [`durations`]: how long an update took
 //! - [`rollback`]: the pin to an earlier commit
 //! - `backups`: when etcd is backed up; `restore`: the cluster's part in a restore
 //! - [`deletion`]: the deletion of a cluster; `recreation`: configurations that someone else has deleted
@@ -39,6 +39,7 @@ pub mod deletion;
 mod disk;
 pub mod disruptive_operation;
 pub mod drift;
+pub mod durations;
 pub mod etcd;
 mod evidence;
 mod facts;

@@ -11,8 +11,9 @@ use crate::action::Action;
 
 use super::annotations::RolloutAnnotations;
 use super::configuration::{is_same_revision, without_user_fields};
+use super::durations::Durations;
 use super::health_check::HealthCheck;
-use super::inventory::Inventory;
+use super::inventory::{Inventory, MachineView};
 use super::operations::{join, member_removal};
 use super::progress::has_run;
 use super::rollout::{Move, Permit};
@@ -44,9 +45,9 @@ pub(super) fn change(
         let mut configuration = assessment.desired.get(machine)?.clone();
         configuration.spec.hold = hold;
         annotations.write_to(&mut configuration);
-        configuration
-            .annotations_mut()
-            .extend(permit.map(Permit::annotation));
+        let stored = configuration.annotations_mut();
+        stored.extend(permit.map(Permit::annotation));
+        stored.extend(durations_after(inventory.get(machine), step, now).annotation());
         // A rollback gets no limit, because stopping it would return the host to the failed system.
         let is_update = annotations.changing_since.is_some() && annotations.failure.is_none();
         if is_update && permit.is_some() && existing.is_some_and(has_run) {
@@ -240,6 +241,25 @@ pub(super) fn change(
     }
 }
 
+fn durations_after(machine: &MachineView<'_>, step: &Move, now: Timestamp) -> Durations {
+    let stored = machine.configuration.map(Durations::of).unwrap_or_default();
+    let since = |start: Option<Timestamp>| Some(now.duration_since(start?).as_secs().max(0));
+    match step {
+        Move::Stage => Durations::default(),
+        Move::Activate(..) => Durations {
+            drain: since(machine.node.and_then(|it| Some(it.drain.as_ref()?.since))),
+            verify: None,
+        },
+        Move::Complete => {
+            let status = machine.configuration.and_then(|it| it.status.as_ref());
+            let attempt = status.and_then(|it| it.last_attempt.as_ref());
+            let verify = since(attempt.and_then(|it| Some(it.finished_at.as_ref()?.0)));
+            Durations { verify, ..stored }
+        }
+        _ => stored,
+    }
+}
+
 fn mark_as_restored(configuration: &mut NixosConfiguration) {
     let annotations = configuration.annotations_mut();
     annotations.insert(labels::RESTORED.to_owned(), "true".to_owned());
@@ -265,7 +285,30 @@ fn annotations_before_change(
 
 #[cfg(test)]
 mod tests {
+    use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+
     use super::*;
+    use crate::fixtures::{World, at, name};
+
+    #[test]
+    fn the_durations_of_an_update_stay_until_the_next_one_is_staged() {
+        let mut world = World::of_one_control_plane().applied();
+        let machine = world.observed.machines.keys().next().unwrap().to_string();
+        let drained = Durations {
+            drain: Some(7),
+            verify: None,
+        };
+        let configuration = world.configuration(&machine);
+        configuration.annotations_mut().extend(drained.annotation());
+        let status = configuration.status.get_or_insert_default();
+        status.last_attempt.get_or_insert_default().finished_at = Some(Time(at(100)));
+        let inventory = Inventory::of(&world.observed);
+        let after = |step| durations_after(inventory.get(&name(&machine)), &step, at(130));
+        let verify = Some(30);
+        assert_eq!(after(Move::Complete), Durations { verify, ..drained });
+        assert_eq!(after(Move::ForgetPrevious), drained);
+        assert_eq!(after(Move::Stage), Durations::default());
+    }
 
     #[test]
     fn only_a_spec_that_was_activated_becomes_the_previous_one() {

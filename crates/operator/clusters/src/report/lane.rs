@@ -10,6 +10,7 @@ use nico_api::{NixosConfiguration, condition};
 use super::machine_state::{MachineState, ready_condition};
 use super::status::MachineReport;
 use crate::plan::annotations::RolloutAnnotations;
+use crate::plan::durations::Durations;
 use crate::plan::health_check::Phase;
 
 /// The steps that a machine takes in a rollout, in order.
@@ -234,6 +235,8 @@ impl<'a> Lane<'a> {
     pub fn seconds(&self, stage: Stage, now: Timestamp) -> Option<i64> {
         let mark = |index: usize| self.marks.get(index).copied().flatten();
         let (start, end) = match (self.at(stage)?, stage) {
+            (Status::Done, Stage::Drain) => return self.durations()?.drain,
+            (Status::Done, Stage::Verify) => return self.durations()?.verify,
             (Status::Done, _) => {
                 if let Some(seconds) = self.attempt?.seconds.get(&format!("{stage:?}")) {
                     return Some(*seconds);
@@ -250,6 +253,10 @@ impl<'a> Lane<'a> {
             _ => return None,
         };
         Some(end.duration_since(start).as_secs())
+    }
+
+    fn durations(&self) -> Option<Durations> {
+        self.attempt.and(self.configuration).map(Durations::of)
     }
 
     /// Returns the finished part and the whole of a running build or copy.
