@@ -161,12 +161,13 @@ async fn configurations(lab: &Lab) -> Configurations {
         .items
         .into_iter()
         .map(|mut configuration| {
-            // A settled configuration has no annotations but the join target, the generation that set it, and
-            // its last permit. The spec also names the join target, and the others differ between runs.
+            // A settled configuration has no annotations but the join target, the generation that set it, its last
+            // permit and its durations. The spec also names the join target, and the others differ between runs.
             let mut annotations = configuration.annotations().clone();
             annotations.remove(nico_api::labels::JOIN_TARGET);
             annotations.remove(nico_api::labels::NONDISRUPTIVE_GENERATION);
             annotations.remove(nico_api::labels::PERMIT_EXPIRES);
+            annotations.remove(nico_api::labels::UPDATE_SECONDS);
             for file in &mut configuration.spec.additional_files {
                 if let Some(reference) = &mut file.secret_ref {
                     reference.name = without_hash(&reference.name);
