@@ -2,7 +2,9 @@
 //! connection limits.
 
 use std::process::Command;
+use std::time::Duration;
 
+use nico_ssh::{Credentials, Deadlines, HostKeys, RunError, Session, Target, connect};
 use serde_json::json;
 
 use crate::support::lab::{Lab, PASSWORD, give_password};
@@ -11,6 +13,9 @@ use crate::support::{Cluster, wait_until_deleted};
 /// A PAM configuration that checks only the password in the shadow file.
 const PAM: &str = "auth required pam_unix.so\naccount required pam_permit.so\n\
                    session required pam_permit.so\n";
+
+/// Timeout for one command, long enough for a machine that is busy with other tests.
+const DEADLINE: Duration = Duration::from_secs(60);
 
 /// Starts a host whose `sshd_config` begins with `options`, which override the defaults.
 async fn start(options: &str) -> Option<Lab> {
@@ -46,6 +51,20 @@ async fn applies(cluster: &Cluster) {
     cluster.wait_for_reason("web", "Applied").await;
     cluster.delete("web").await;
     wait_until_deleted(&cluster.configurations(), "web").await;
+}
+
+/// Logs in to the host without the operator.
+async fn log_in(lab: &Lab) -> Session {
+    let key = lab.sandbox.private_key().unwrap();
+    let target = Target {
+        address: lab.sandbox.network().address(11).to_string(),
+        port: 22,
+        user: "root".to_owned(),
+        credentials: Credentials::default().with_private_key(&key).unwrap(),
+        host_keys: HostKeys::FirstUse,
+        jump: None,
+    };
+    connect(&target, &Deadlines::default()).await.unwrap()
 }
 
 fn password() -> serde_json::Value {
@@ -111,6 +130,29 @@ async fn a_host_that_allows_one_connection_and_one_session_at_a_time_can_be_conf
     .await;
     lab.cluster.wait_for_reachable("m", "Connected").await;
     applies(&lab.cluster).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_command_waits_until_the_host_has_a_free_session() {
+    let Some(lab) = start("MaxSessions 1").await else {
+        return;
+    };
+    let session = log_in(&lab).await;
+    // `sshd` frees a session only after it has handled the requests that arrived with its end.
+    for _ in 0..200 {
+        assert!(session.run("true", b"", DEADLINE).await.unwrap().success());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_host_without_a_free_session_refuses_the_command() {
+    let Some(lab) = start("MaxSessions 0").await else {
+        return;
+    };
+    let session = log_in(&lab).await;
+    let error = session.run("true", b"", DEADLINE).await.unwrap_err();
+    assert!(matches!(error, RunError::Refused { .. }), "{error}");
+    assert!(error.to_string().contains("MaxSessions"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -7,6 +7,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use nico_runtime::backoff::Backoff;
 use nico_runtime::category::{Categorized, Category};
 use nico_runtime::leader::Fence;
 use russh::client::{Handle, Msg};
@@ -25,6 +26,15 @@ pub const MAX_OUTPUT_BYTES: usize = 8 * 1024 * 1024;
 
 /// Commands are shown in messages up to this length.
 const SHOWN_COMMAND_LENGTH: usize = 80;
+
+/// How often a refused channel is requested again, which takes about four seconds in total.
+const CHANNEL_RETRIES: u32 = 10;
+
+/// Backoff between the requests for a channel.
+const CHANNEL_BACKOFF: Backoff = Backoff {
+    base: Duration::from_millis(10),
+    max: Duration::from_secs(1),
+};
 
 /// The input of a command, and what takes its output in the place of an [`Output`].
 struct Streams<'a> {
@@ -84,7 +94,7 @@ pub enum RunError {
     /// The server does not run the command.
     #[error(
         "the SSH server refused to run the command `{command}`; check that the user has a working \
-         shell and no forced command"
+         shell and no forced command, and that MaxSessions allows another session"
     )]
     Refused {
         /// The command, shortened.
@@ -303,9 +313,24 @@ impl Session {
 
     /// Starts a command and gives its channel, whose messages are for whoever asked.
     pub(crate) async fn open(&self, command: Vec<u8>) -> Result<Channel<Msg>, russh::Error> {
-        let channel = self.handle.channel_open_session().await?;
+        let channel = self.open_channel().await?;
         channel.exec(true, command).await?;
         Ok(channel)
+    }
+
+    /// Opens a channel for a command, and retries if the server refuses. OpenSSH counts a channel
+    /// against `MaxSessions` for a moment after it was closed.
+    async fn open_channel(&self) -> Result<Channel<Msg>, russh::Error> {
+        let mut refusals = 0;
+        loop {
+            match self.handle.channel_open_session().await {
+                Err(russh::Error::ChannelOpenFailure(_)) if refusals < CHANNEL_RETRIES => {
+                    refusals += 1;
+                    sleep(CHANNEL_BACKOFF.delay(refusals, 1.0)).await;
+                }
+                result => return result,
+            }
+        }
     }
 
     /// Has the server connect to an address that it can reach.
@@ -338,7 +363,7 @@ impl Session {
         shown: &str,
         streams: Streams<'_>,
     ) -> Result<Output, RunError> {
-        let channel = match self.handle.channel_open_session().await {
+        let channel = match self.open_channel().await {
             Ok(channel) => channel,
             Err(russh::Error::ChannelOpenFailure(_)) => return Err(refused(shown)),
             Err(error) => return Err(self.lost(shown, error)),

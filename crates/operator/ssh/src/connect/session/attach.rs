@@ -45,7 +45,7 @@ impl Session {
         let shown = shorten(command);
         let command = self.as_root(command).await?;
         let start = async {
-            let channel = self.handle.channel_open_session().await?;
+            let channel = self.open_channel().await?;
             if let Some(Terminal { name, size }) = terminal {
                 channel
                     .request_pty(true, name, size.0.into(), size.1.into(), 0, 0, &[])
