@@ -138,7 +138,7 @@ async fn a_command_waits_until_the_host_has_a_free_session() {
         return;
     };
     let session = log_in(&lab).await;
-    // `sshd` frees a session only after it has handled the requests that arrived with its end.
+    // `sshd` only sometimes refuses a command that directly follows another, so run many.
     for _ in 0..200 {
         assert!(session.run("true", b"", DEADLINE).await.unwrap().success());
     }
