@@ -13,6 +13,7 @@ use crate::observed::{Claim, KubeconfigState, ObjectVersion, Observed, OwnedSecr
 use crate::role::Role;
 
 use super::configuration::DesiredState;
+use super::facts::Repair::ApiServerWorks;
 use super::facts::Truth;
 use super::inventory::Inventory;
 use super::join::is_join;
@@ -92,7 +93,7 @@ fn needed_for_joins<'a>(
     let unclaimed = inventory.iter().find(|(name, view)| {
         (view.machine).is_some_and(|it| inventory.observed.claim(it) == Claim::None)
             && view.configuration.is_some_and(runs_control_plane)
-            && (!inventory.facts(name).is_down() || inventory.facts(name).serves_api == Truth::Yes)
+            && (!inventory.facts(name).is_down() || inventory.facts(name).has(ApiServerWorks))
     });
     unclaimed.map(|(name, _)| name)
 }

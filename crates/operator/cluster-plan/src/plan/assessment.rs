@@ -143,6 +143,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         has_all_control_planes: selection.control_plane.is_complete(),
         workload: &observed.workload,
 
+        is_inspected: !observed.inspections.is_empty(),
         distribution: inventory.distribution,
         etcd: inventory.etcd.as_ref(),
         requested: &Vec::from_iter(observed.operations.iter().filter(is_requested)),

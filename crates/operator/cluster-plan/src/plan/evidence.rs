@@ -7,6 +7,7 @@ use nico_api::names::MachineName;
 use nico_distribution::{ApiServer, LocalEtcd, Service};
 
 use super::drift;
+use super::host::ControlPlane;
 use super::inventory::Inventory;
 use super::progress::has_run;
 
@@ -62,10 +63,36 @@ impl Evidence {
         }
     }
 
-    /// The reason why the inspection has failed or the control plane is not ready; otherwise empty.
+    pub(super) fn is_unreachable(&self) -> bool {
+        matches!(self.inspection, Some(Err(_)))
+    }
+
+    pub(super) fn is_reinstalled(&self) -> bool {
+        self.has_new_machine_id && self.has_lost_data == Some(true)
+    }
+
+    pub(super) fn may_be_reinstalled(&self) -> bool {
+        self.has_new_machine_id && self.has_lost_data.is_none()
+    }
+
+    pub(super) fn has_failing_api(&self) -> bool {
+        self.control_plane() == ControlPlane::ApiServerFails
+    }
+
+    pub(super) fn control_plane(&self) -> ControlPlane {
+        match (&self.api_server, &self.component_problem) {
+            (ApiServer::Ready, None) => ControlPlane::Works,
+            (ApiServer::Ready, Some(_)) => ControlPlane::ComponentFails,
+            (ApiServer::NotReady(_), _) => ControlPlane::ApiServerFails,
+            (ApiServer::Unknown, _) => ControlPlane::Unchecked,
+        }
+    }
+
+    /// The reason why the inspection has failed or is missing, or the control plane is not ready; otherwise empty.
     pub(super) fn problem(&self) -> String {
         match (&self.inspection, &self.api_server) {
             (_, ApiServer::NotReady(cause)) | (Some(Err(cause)), _) => cause.clone(),
+            _ if self.may_be_reinstalled() => "it has a new /etc/machine-id, and its host has not been checked for the cluster's data".to_owned(),
             _ => self.component_problem.clone().unwrap_or_default(),
         }
     }

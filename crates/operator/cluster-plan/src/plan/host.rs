@@ -9,7 +9,7 @@ use super::evidence::Evidence;
 use super::inventory::Inventory;
 use super::nodeless;
 
-/// The state of a host, apart from its Node and its health.
+/// The state of a host, apart from its Node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Host {
     /// Whether NICO can change the host: it is reachable over SSH, is not in maintenance, is not
@@ -19,10 +19,33 @@ pub struct Host {
     pub is_nodeless: bool,
     /// The version of the API server, if the host has no Node that reports one.
     pub version: Option<String>,
+    /// The result of checking the control plane on the host, for the health check and the status.
+    pub(super) control_plane: ControlPlane,
     /// The reason why the inspection has failed or the control plane is not ready, for messages.
     pub problem: String,
     /// The components of the host and its Node; `None` if they were not examined.
     pub components: Option<Examination>,
+}
+
+/// The state of the control plane on a host. The disruption check reads the [facts](super::facts) instead.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum ControlPlane {
+    #[default]
+    Unchecked,
+    ApiServerFails,
+    /// The API server is ready, but the controller manager, the scheduler or the virtual IP fails.
+    ComponentFails,
+    Works,
+}
+
+impl ControlPlane {
+    pub(super) fn has_failed(self) -> bool {
+        matches!(self, Self::ApiServerFails | Self::ComponentFails)
+    }
+
+    pub(super) fn serves_api(self) -> bool {
+        matches!(self, Self::ComponentFails | Self::Works)
+    }
 }
 
 impl Host {
@@ -37,6 +60,7 @@ impl Host {
             }),
             is_nodeless: view.is_nodeless,
             version: (view.is_nodeless.then(|| nodeless::version(inventory, name))).flatten(),
+            control_plane: evidence.control_plane(),
             problem: evidence.problem(),
             components: inventory.observed.examinations.get(name).cloned(),
         }

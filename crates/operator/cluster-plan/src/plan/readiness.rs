@@ -18,7 +18,7 @@ use super::disruptive_operation::Operation;
 use super::drift;
 use super::evidence::Evidence;
 use super::facts::{Facts, Truth};
-use super::host::Host;
+use super::host::{ControlPlane, Host};
 use super::inventory::Inventory;
 use super::join::JoinState;
 use super::leaving::Departure;
@@ -100,7 +100,7 @@ impl MachineState {
         self.runs_configuration()
             && appears_ready
             && self.is_verified()
-            && self.api_problem().or(self.component_problem()).is_none()
+            && !self.host.control_plane.has_failed()
     }
 
     pub(super) fn is_control_plane(&self) -> bool {
@@ -118,12 +118,12 @@ impl MachineState {
 
     /// The reason why the host's API server is not ready; `None` if it is ready or cannot be checked.
     pub(super) fn api_problem(&self) -> Option<&str> {
-        (self.facts.serves_api == Truth::No).then_some(&self.host.problem)
+        (self.host.control_plane == ControlPlane::ApiServerFails).then_some(&self.host.problem)
     }
 
     /// The problem of the host's controller manager, scheduler or virtual IP.
     pub(super) fn component_problem(&self) -> Option<&str> {
-        (self.facts.runs_components == Truth::No).then_some(&self.host.problem)
+        (self.host.control_plane == ControlPlane::ComponentFails).then_some(&self.host.problem)
     }
 
     /// Whether the machine serves with the configuration that it activated last.
@@ -297,6 +297,16 @@ impl MachineState {
     pub(super) fn awaits_permit(&self) -> bool {
         self.progress()
             .is_some_and(|it| it.error == ApplyError::NotPermitted)
+    }
+
+    /// Whether the configuration specifies the desired revision, and may be activated.
+    pub(super) fn is_released(&self) -> bool {
+        self.updated && !self.is_on_hold && !self.awaits_permit()
+    }
+
+    /// Whether the machine has no configuration, although it may have joined.
+    pub(super) fn may_have_lost_configuration(&self) -> bool {
+        self.configuration == ConfigurationState::Absent && self.facts.has_joined != Truth::No
     }
 
     /// Whether activating the staged system would leave the running system unchanged. A new join token

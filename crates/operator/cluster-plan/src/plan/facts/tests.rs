@@ -1,8 +1,12 @@
 //! Tables of observations, and the facts that follow from them.
 
-use super::Repair::{FailedControlPlane, LastSeenDown, NeverReached, NoAnswer, UnverifiedChange};
+use nico_distribution::{ApiServer, LocalEtcd, Service};
+
+use super::Repair::{ApiServerWorks, Reinstalled, WaitsToJoin};
 use super::*;
-use crate::plan::etcd::Peer;
+use crate::plan::etcd::{Membership, Peer};
+use crate::plan::evidence::Evidence;
+use crate::plan::readiness::NodeState;
 use crate::plan::rollout::tests::{member, reinstalled};
 
 fn facts(line: &str, circumstances: &str) -> Facts {
@@ -32,6 +36,7 @@ fn facts(line: &str, circumstances: &str) -> Facts {
             "data" => host.etcd = LocalEtcd::Down(String::new()),
             "no-data" => host.etcd = LocalEtcd::NoData,
             "reinstalled" => host = reinstalled(),
+            "new-id" => host.has_new_machine_id = true,
             "listed" => etcd = Some(list(machine.machine.as_str(), true)),
             "unlisted" => etcd = Some(list("other", true)),
             "no-quorum" => etcd = Some(list("other", false)),
@@ -86,10 +91,50 @@ fn only_current_and_consistent_evidence_tells_whether_a_machine_serves() {
         ),
     ] {
         let facts = facts(line, circumstances);
+        let rules = [
+            NeverReached,
+            LastSeenDown,
+            NoAnswer,
+            FailedControlPlane,
+            UnverifiedChange,
+        ];
+        let applied = Vec::from_iter(rules.into_iter().filter(|it| facts.has(*it)));
         assert_eq!(
-            (facts.serves, facts.repair),
-            (serves, repair),
+            (facts.serves, applied),
+            (serves, Vec::from_iter(repair)),
             "{line}: {circumstances}"
+        );
+    }
+}
+
+#[test]
+fn a_repair_rule_applies_only_in_its_own_situation() {
+    for (rule, line, circumstances, applies) in [
+        (ApiServerWorks, "cp current ready", "outage api-ready", true),
+        (ApiServerWorks, "cp current ready", "outage", false),
+        (
+            FailedControlPlane,
+            "cp current down",
+            "outage api-fails",
+            true,
+        ),
+        (EtcdRuns, "cp current down", "running", true),
+        (EtcdRuns, "cp current down", "data", false),
+        (NodeOnly, "cp current ready", "inspected", true),
+        (NodeOnly, "cp current ready", "no-ssh", false),
+        (NodeOnly, "w current ready", "", true),
+        (NodeOnly, "w drifted down", "new-id", false),
+        (WaitsToJoin, "cp new-staged missing", "", true),
+        (WaitsToJoin, "cp new-staged missing", "listed", false),
+        (WaitsToJoin, "cp current missing", "unlisted", false),
+        (Reinstalled, "w drifted down", "reinstalled", true),
+        (Reinstalled, "w drifted down", "new-id", false),
+    ] {
+        let facts = facts(line, circumstances);
+        assert_eq!(
+            facts.has(rule),
+            applies,
+            "{rule:?}, {line}: {circumstances}"
         );
     }
 }
@@ -108,7 +153,7 @@ fn missing_records_do_not_make_a_machine_new_or_end_its_membership() {
         ("cp new-failed down", "listed data", [Yes, Yes, Yes]),
         ("w new-failed ready", "listed data", [Yes, Yes, Yes]),
         ("w none down", "", [No, Unknown, Yes]),
-        ("w none down", "reinstalled", [No, Unknown, No]),
+        ("w none down", "reinstalled", [No, No, No]),
         ("w new down", "", [No, Unknown, Unknown]),
     ] {
         let facts = facts(line, circumstances);
@@ -129,7 +174,7 @@ fn a_host_that_shows_nothing_of_etcd_may_still_run_a_member() {
         ("inspected", false, true, true),
         ("inspected unlisted", false, false, true),
         ("no-ssh", false, true, false),
-        ("", false, false, true),
+        ("", false, true, true),
     ] {
         let facts = facts("cp new missing", circumstances);
         assert_eq!(

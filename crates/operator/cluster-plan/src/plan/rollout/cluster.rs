@@ -5,7 +5,7 @@ use nico_api::names::MachineName;
 
 use crate::plan::disruptive_operation::Operation;
 use crate::plan::etcd::Peer;
-use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState};
+use crate::plan::readiness::{ApplyError, MachineState};
 use crate::role::Role;
 
 use super::blocker::{Blocker, after};
@@ -74,19 +74,18 @@ impl RolloutNode<'_> {
         }
     }
 
+    /// Whether the machine has joined, or has lost the configuration that would tell.
+    pub(super) fn may_have_joined(&self) -> bool {
+        self.stage != Stage::Joining || self.machine.may_have_lost_configuration()
+    }
+
     /// Whether the machine is still waiting for permission to activate its first configuration, or for
     /// the credentials to join.
     pub(super) fn has_yet_to_join(&self) -> bool {
         let machine = self.machine;
-        let is_absent = machine.configuration == ConfigurationState::Absent;
-        let is_outside =
-            machine.awaits_join() && self.active.is_none() && machine.facts.needs_repair();
+        let is_outside = machine.awaits_join() && machine.facts.needs_repair();
         self.stage == Stage::Joining
-            && (is_absent
-                || machine.is_on_hold
-                || machine.awaits_permit()
-                || !machine.updated
-                || is_outside)
+            && (!machine.is_released() || is_outside && self.active.is_none())
     }
 }
 
@@ -160,7 +159,7 @@ impl<'a> ClusterState<'a> {
         self.nodes.iter().find(|it| it.is(machine))
     }
 
-    /// The machines of a role that are down and only appear to be new: they have a Node, but their
+    /// The machines of a role that may be down and only appear to be new: they have a Node, but their
     /// configuration was lost, for example in a restore of the management cluster. A machine that waits
     /// for credentials counts too, because it may have served before it lost its disk.
     pub(super) fn down_and_unconfigured(
@@ -174,7 +173,7 @@ impl<'a> ClusterState<'a> {
             .filter(move |it| counts_all || !it.machine.host.is_available || !it.has_yet_to_join());
         (counted.map(|it| it.machine).chain(self.input.excluded))
             .filter(move |it| it.role == role)
-            .filter(|it| it.is_registered() && it.facts.is_down() || it.awaits_join())
+            .filter(|it| it.is_registered() && it.facts.may_be_down() || it.awaits_join())
     }
 
     /// Whether machines that have yet to join can block `change`. A join that is blocked by version skew
@@ -207,12 +206,12 @@ impl<'a> ClusterState<'a> {
         after(Change::Remove, departing)
     }
 
-    /// The other leaving control plane nodes that are down and still have a Node.
+    /// The other leaving control plane nodes that may be down and still have a Node.
     pub(super) fn lost_control_planes(&self, machine: &MachineState) -> Vec<&'a MachineState> {
         (self.input.leaving.iter())
             .filter(|it| !(it.host.is_nodeless && it.is_being_removed()))
             .filter(|it| it.is_control_plane() && it.is_registered())
-            .filter(|it| it.facts.is_down() && it.machine != machine.machine)
+            .filter(|it| it.facts.may_be_down() && it.machine != machine.machine)
             .collect()
     }
 

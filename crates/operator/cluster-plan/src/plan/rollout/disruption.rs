@@ -8,7 +8,6 @@ use nico_api::labels::PERMIT_EXPIRES;
 use crate::plan::baseline;
 use crate::plan::disruptive_operation::Operation;
 use crate::plan::etcd::Peer;
-use crate::plan::facts::Truth::{No, Yes};
 use crate::plan::readiness::MachineState;
 
 use super::blocker::{Blocker, after, names};
@@ -77,11 +76,7 @@ pub(super) fn check(
     match disruption {
         Disruption::Join(machine) => {
             blockers.extend(join_rules::first_activation(cluster, machine));
-            // An earlier attempt may have left the machine running.
-            match machine.facts.is_serving() {
-                true => blockers.extend(restart(machine, Change::Join)),
-                false => blockers.extend(restart_rules::quorum_at_risk(cluster, machine)),
-            }
+            blockers.extend(restart_rules::first_activation(cluster, machine));
         }
         Disruption::Update(machine) => {
             // Staging is checked again after a drain, because a newer revision may have appeared in the meantime.
@@ -123,8 +118,6 @@ pub(super) fn check(
             let departures = cluster.other_departures(machine);
             blockers.extend(departures.filter(|_| input.is_complete));
             blockers.extend(after(Change::Update, updating));
-            let is_unseen = (machine.facts.is_member, machine.facts.responds) == (Yes, No);
-            blockers.extend(is_unseen.then(|| Blocker::StateUnknown(machine.host.problem.clone())));
             blockers.extend(operation_on(machine).filter(|_| !operation.is_approved));
             blockers.extend(restart(machine, Change::Reboot));
         }

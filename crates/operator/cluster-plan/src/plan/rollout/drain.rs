@@ -53,7 +53,7 @@ pub(super) fn remaining(input: &RolloutInput<'_>, machine: &MachineState) -> Opt
         return machine.facts.needs_repair().then(Remaining::default);
     };
     let node = machine.observed_node.as_ref()?;
-    if !node.ready {
+    if machine.facts.is_down() {
         return Some(Remaining::default());
     }
     let drain = &input.strategy.drain;

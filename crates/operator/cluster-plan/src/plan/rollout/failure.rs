@@ -7,8 +7,9 @@ use nico_api::nixos_configuration::{RebootPolicy, Step};
 use nico_api::reason::BlockerReason;
 
 use crate::plan::annotations::Failure;
-use crate::plan::facts::Truth::{No, Yes};
+use crate::plan::facts::Truth::No;
 use crate::plan::health_check::has_elapsed;
+use crate::plan::host::ControlPlane::Works;
 use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState};
 use crate::role::Role;
 
@@ -58,9 +59,7 @@ fn of_change(
     let is_applied = machine.configuration == ConfigurationState::Applied;
     let may_serve = match machine.role {
         Role::Worker => machine.facts.serves != No || input.is_reachable(),
-        Role::ControlPlane => {
-            machine.facts.runs_components == Yes && input.workload.was_down(since)
-        }
+        Role::ControlPlane => machine.host.control_plane == Works && input.workload.was_down(since),
     };
     if is_applied && may_serve && input.uncertainty().is_some() {
         return None;

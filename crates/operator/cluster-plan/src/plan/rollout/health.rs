@@ -7,8 +7,8 @@ use crate::observed::Workload;
 use crate::plan::baseline;
 use crate::plan::disruptive_operation::Operation;
 use crate::plan::etcd::Peer;
-use crate::plan::facts::Truth::{No, Unknown};
 use crate::plan::health_check::{HealthCheck, Phase, Sample};
+use crate::plan::host::ControlPlane::Unchecked;
 use crate::plan::readiness::ConfigurationState::{Applied, Staged};
 use crate::plan::readiness::MachineState;
 use crate::plan::version::Version;
@@ -95,7 +95,7 @@ pub(super) fn progress(
         };
         let min_healthy = input.strategy.min_healthy_time.into();
         check.phase.after(sample, min_healthy)
-    } else if machine.facts.serves_api == No && !check.has_passed() {
+    } else if machine.api_problem().is_some() && !check.has_passed() {
         Phase::Pending
     } else {
         check.phase
@@ -131,8 +131,8 @@ pub(super) fn problem(
         return machine.waits_for();
     }
     // The hooks of a flake can make the API servers of any distribution checkable.
-    let is_checked = |other: &MachineState| other.facts.serves_api != Unknown;
-    if machine.facts.responds == No
+    let is_checked = |other: &MachineState| other.host.control_plane != Unchecked;
+    if machine.facts.is_unseen()
         && (input.distribution.is_some() || input.machines.iter().any(is_checked))
     {
         let cause = &machine.host.problem;

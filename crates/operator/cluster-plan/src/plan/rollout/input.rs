@@ -34,6 +34,8 @@ pub struct RolloutInput<'a> {
     pub has_all_control_planes: bool,
     /// The observed state of the workload cluster.
     pub workload: &'a Workload,
+    /// Whether the hosts were inspected. A preview inspects none.
+    pub is_inspected: bool,
     /// The distribution, if NICO knows it.
     pub distribution: Option<Distribution>,
     /// The etcd members, if any are visible.

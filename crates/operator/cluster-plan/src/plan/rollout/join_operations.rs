@@ -7,7 +7,8 @@ use nico_api::kubernetes_cluster::Change;
 use nico_api::machine_operation::OperationPhase;
 use nico_api::names::MachineName;
 
-use crate::plan::facts::Truth::{No, Unknown, Yes};
+use crate::plan::facts::Repair::ApiServerWorks;
+use crate::plan::facts::Truth::Yes;
 use crate::plan::join::is_join;
 use crate::plan::leaving::Departure::Deselected;
 use crate::plan::readiness::MachineState;
@@ -58,7 +59,7 @@ fn next(cluster: &ClusterState<'_>, machine: &MachineState) -> Result<MachineNam
 
 /// Blocks a machine that is not ready for an attempt, whatever the other joins are doing.
 fn own_blocker(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
-    if !machine.host.is_available || machine.facts.responds == No {
+    if !machine.host.is_available || machine.facts.is_unseen() {
         let cause = "the machine is in maintenance or unreachable over SSH";
         return Some(Blocker::StateUnknown(cause.to_owned()));
     }
@@ -79,13 +80,10 @@ fn own_blocker(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blo
 fn through(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<MachineName> {
     let input = cluster.input;
     let serves = |other: &&MachineState| {
-        let is_ready = match other.facts.serves_api {
-            Yes => true,
-            Unknown => other.facts.is_serving() && other.facts.responds != No,
-            No => false,
-        };
+        let facts = other.facts;
+        let is_ready = facts.is_serving() && !facts.is_unseen() || facts.has(ApiServerWorks);
         // A host that is not a member may run another cluster.
-        let is_member = input.etcd.is_none() || other.facts.is_member == Yes;
+        let is_member = input.etcd.is_none() || facts.is_member == Yes;
         let is_usable = other.host.is_available && !other.join.is_needed;
         other.is_control_plane() && is_ready && is_member && is_usable
     };

@@ -8,6 +8,7 @@ use k8s_openapi::jiff::SignedDuration;
 use nico_api::kubernetes_cluster::Change;
 
 use crate::observed::{Etcd, EtcdMember, View, Workload};
+use crate::plan::facts::Repair::Reinstalled;
 use crate::plan::facts::Truth::{No, Unknown, Yes};
 use crate::plan::readiness::ConfigurationState::{Absent, Applied};
 use crate::plan::readiness::MachineState;
@@ -23,15 +24,13 @@ const PROMOTION_COOLDOWN: SignedDuration = SignedDuration::from_secs(5);
 
 /// Blocks all joins while a control plane node might run an older minor version of Kubernetes than the desired one.
 pub(super) fn version_skew(cluster: &ClusterState<'_>) -> Option<Blocker> {
-    let joined = cluster.that(|it| it.stage != Stage::Joining && it.machine.is_control_plane());
+    let mut joined = cluster.that(|it| it.may_have_joined() && it.machine.is_control_plane());
     // A control plane node that is down blocks no join, unless all of them are down.
     let are_down = joined.iter().all(|it| it.facts.is_down());
+    joined.retain(|it| are_down || !it.facts.is_down());
     let excluded = cluster.input.excluded.iter();
-    let excluded = excluded.filter(|it| it.is_control_plane() && !it.facts.is_down());
-    let joined = joined
-        .into_iter()
-        .filter(|it| are_down || !it.facts.is_down());
-    let older = joined.chain(excluded).find(|it| {
+    joined.extend(excluded.filter(|it| it.is_control_plane() && !it.facts.is_down()));
+    let older = joined.iter().find(|it| {
         let change = it.version_change().filter(|_| it.updated);
         !it.runs_commit && change.is_none_or(|(from, to)| from.minor() < to.minor())
     })?;
@@ -102,7 +101,7 @@ pub(super) fn rejoin(cluster: &ClusterState<'_>, machine: &MachineState) -> Opti
         Yes => false,
     };
     // A host that needs credentials joins later, and `earlier_installation` blocks a reinstalled one.
-    if !rejoins || machine.join.is_needed || machine.facts.is_reinstalled == Yes {
+    if !rejoins || machine.join.is_needed || machine.facts.has(Reinstalled) {
         return None;
     }
     admission(cluster, view, machine)
@@ -123,17 +122,13 @@ pub(super) fn earlier_installation(
     machine: &MachineState,
 ) -> Option<Blocker> {
     let input = cluster.input;
-    if input.is_reachable() && machine.facts.is_reinstalled == Unknown {
-        let cause = "it has a new /etc/machine-id, and its host has not been checked for the cluster's data";
-        return Some(Blocker::StateUnknown(cause.to_owned()));
-    }
     let has_quorum = input.is_reachable() || input.etcd.is_some_and(|etcd| etcd.quorum().holds());
     // Without a quorum nothing can be removed, and the activation may be the only way to a new one.
-    if machine.facts.is_reinstalled == Yes && has_quorum {
+    if machine.facts.has(Reinstalled) && has_quorum {
         return Some(Blocker::NodeRemains);
     }
     let own = input.peer_of(machine).filter(|own| own.id.is_some());
-    let may_be_empty = machine.facts.has_data == No || machine.facts.responds == No;
+    let may_be_empty = machine.facts.has_data == No || machine.facts.is_unseen();
     let remains = machine.has_drifted && may_be_empty && has_quorum && own.is_some();
     remains.then_some(Blocker::EtcdMemberRemains)
 }
@@ -144,11 +139,9 @@ pub(super) fn earlier_installation(
 fn admission(cluster: &ClusterState<'_>, view: &View, machine: &MachineState) -> Option<Blocker> {
     let input = cluster.input;
     let Some(etcd) = input.etcd else {
-        let joined = cluster.that(|it| it.is_beside(machine) && it.stage != Stage::Joining);
-        let is_down = |it: &&MachineState| it.is_registered() && it.facts.is_down();
-        let down = joined
-            .into_iter()
-            .find(|it| is_down(it) && !it.join.is_needed);
+        let is_down = |it: &MachineState| it.is_registered() && it.facts.may_be_down();
+        let mut down = cluster.that(|it| it.is_beside(machine) && it.may_have_joined());
+        down.retain(|it| is_down(it) && !it.join.is_needed);
         return names(down).map(Blocker::ControlPlaneUnhealthy);
     };
     let own = input.peer_of(machine);
@@ -171,9 +164,8 @@ fn admission(cluster: &ClusterState<'_>, view: &View, machine: &MachineState) ->
     let is_settling = etcd.quorum().voters > 1
         && (view.promoted_at).is_some_and(|at| is_recent(at) || others.any(is_unpublished));
     let unhealthy = cluster.unhealthy_peers(&[machine]);
-    remains
-        .or(unhealthy.into_iter().next())
-        .or(is_settling.then_some(Blocker::EtcdSettling))
+    let settling = is_settling.then_some(Blocker::EtcdSettling);
+    remains.into_iter().chain(unhealthy).chain(settling).next()
 }
 
 /// Whether a control plane node has been admitted and is not a voter yet. One that has failed or is

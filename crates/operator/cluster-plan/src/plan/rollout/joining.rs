@@ -4,7 +4,6 @@
 
 use nico_api::kubernetes_cluster::Change;
 
-use crate::plan::facts::Truth::Unknown;
 use crate::plan::health_check::HealthCheck;
 use crate::plan::readiness::{ConfigurationState, MachineState};
 
@@ -33,7 +32,7 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
 fn advance(planner: &mut Planner<'_>, machine: &MachineState) {
     let is_absent = machine.configuration == ConfigurationState::Absent;
     let input = planner.cluster.input;
-    if is_absent && machine.facts.has_joined == Unknown {
+    if machine.may_have_lost_configuration() {
         if may_end_outage(input, machine) {
             planner.push(machine, Move::Readopt);
         }
@@ -42,13 +41,13 @@ fn advance(planner: &mut Planner<'_>, machine: &MachineState) {
     if machine.disk.is_former_init_node && !machine.is_on_hold {
         return planner.push(machine, Move::StageJoin);
     }
-    let is_released =
-        !is_absent && machine.updated && !machine.is_on_hold && !machine.awaits_permit();
+    let is_released = machine.is_released();
     if is_released && !machine.has_failed() {
         return;
     }
     // Only the health check shows that a member that NICO cannot see still works.
-    let may_hide_member = machine.facts.may_hide_member() && !machine.disk.is_wiped;
+    let may_hide_member =
+        input.is_inspected && machine.facts.may_hide_member() && !machine.disk.is_wiped;
     let needs_check = may_hide_member && input.is_reachable();
     let step = match planner.permit(machine, Change::Join, Disruption::Join(machine)) {
         Some(_) if is_released => return,

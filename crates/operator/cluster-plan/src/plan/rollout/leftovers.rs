@@ -4,7 +4,7 @@
 use nico_distribution::Distribution;
 
 use crate::action::{Action, NodeRemoval};
-use crate::plan::facts::Truth::{No, Yes};
+use crate::plan::facts::Repair::Reinstalled;
 
 use super::cluster::RolloutNode;
 use super::{Move, Planner, Stage, departure};
@@ -18,8 +18,8 @@ pub(super) fn delete(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
     // An unreachable host may have kept its failed system, and its etcd member.
     let was_rolled_back = node.stage == Stage::Joining
         && (was_restaged || machine.has_failed())
-        && machine.facts.responds != No;
-    let cause = match machine.facts.is_reinstalled == Yes {
+        && !machine.facts.is_unseen();
+    let cause = match machine.facts.has(Reinstalled) {
         true => Some(NodeRemoval::Reinstalled),
         false => was_rolled_back.then_some(NodeRemoval::JoinFailed),
     };

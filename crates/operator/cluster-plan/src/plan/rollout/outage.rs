@@ -11,6 +11,7 @@ use nico_etcd::Quorum;
 use crate::observed::Workload;
 use crate::plan::etcd::Membership;
 use crate::plan::facts::Facts;
+use crate::plan::facts::Repair::{ApiServerWorks, EtcdRuns, FailedControlPlane, NodeOnly};
 use crate::plan::facts::Truth::{No, Unknown, Yes};
 use crate::plan::readiness::{ConfigurationState, MachineState};
 use crate::role::Role;
@@ -21,8 +22,8 @@ use super::input::RolloutInput;
 
 /// Whether the API is unreachable or has never responded, and no host reports a ready API server.
 pub(super) fn is_down(input: &RolloutInput<'_>) -> bool {
-    let serves = |machine: &MachineState| machine.facts.serves_api == Yes;
-    !input.is_reachable() && !input.machines.iter().chain(input.leaving).any(serves)
+    let mut machines = input.machines.iter().chain(input.leaving);
+    !input.is_reachable() && !machines.any(|it| it.facts.has(ApiServerWorks))
 }
 
 /// Whether the cluster is down, and the machine is not known to count toward its quorum. Such a machine is
@@ -54,7 +55,7 @@ fn has_enough_voters(
 ) -> bool {
     let repairable = input.machines.iter().filter(|it| counts(it.facts));
     let others = input.leaving.iter().chain(input.excluded);
-    let running = others.filter(|it| it.facts.runs_etcd == Yes);
+    let running = others.filter(|it| it.facts.has(EtcdRuns));
     let votes = |it: &&MachineState| input.voter_of(it).is_some();
     let quorum = Quorum {
         healthy: repairable.chain(running).filter(votes).count(),
@@ -71,17 +72,14 @@ pub(super) fn unverified_commit(
     machine: &MachineState,
 ) -> Option<Blocker> {
     let etcd = input.etcd.filter(|it| it.is_leaderless && is_down(input))?;
-    let runs_etcd = |it: &MachineState| it.facts.runs_etcd == Yes;
-    let enough_run = has_enough_voters(input, etcd, |it| {
-        it.may_restore_member() && it.runs_etcd != No
-    });
+    let enough_run = has_enough_voters(input, etcd, |it| it.has(EtcdRuns) || it.has(NodeOnly));
     let other = input.machines.iter().find(|it| {
-        let may_recover = runs_etcd(it) && enough_run;
-        let is_lost = it.facts.responds == No && !enough_run;
+        let may_recover = it.facts.has(EtcdRuns) && enough_run;
+        let is_lost = it.facts.is_unseen() && !enough_run;
         let is_suspect = it.runs_commit && !may_recover || is_lost;
         it.is_control_plane() && it.awaits_health_check() && is_suspect
     });
-    after(Change::Update, other).filter(|_| runs_etcd(machine) && !machine.runs_commit)
+    after(Change::Update, other).filter(|_| machine.facts.has(EtcdRuns) && !machine.runs_commit)
 }
 
 /// Whether an updated control plane node can recover only after other control plane nodes are repaired:
@@ -99,8 +97,9 @@ pub(super) fn needs_other_control_planes(
     if !is_outage || !(is_applied || is_starting) {
         return false;
     }
-    match (node.machine.facts.runs_etcd, input.etcd) {
-        (Yes, Some(etcd)) => {
+    let facts = node.machine.facts;
+    match (facts.has_data, input.etcd) {
+        (Yes, Some(etcd)) if facts.has(EtcdRuns) => {
             has_enough_voters(input, etcd, Facts::may_restore_member)
                 && etcd.is_leaderless
                 && input.workload.is_long_unreachable(input.now)
@@ -109,8 +108,9 @@ pub(super) fn needs_other_control_planes(
             // If a majority was healthy when last seen, repairing the others cannot end the outage.
             let all = || cluster.of_role(Role::ControlPlane);
             let healthy = all().filter(|it| !it.machine.facts.needs_repair()).count();
-            is_applied && node.machine.facts.serves_api == Unknown && healthy <= all().count() / 2
+            let is_checked = facts.has(ApiServerWorks) || facts.has(FailedControlPlane);
+            is_applied && !is_checked && healthy <= all().count() / 2
         }
-        (Yes, None) | (No, _) => false,
+        (Yes | No, _) => false,
     }
 }

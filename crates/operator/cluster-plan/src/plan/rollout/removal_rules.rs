@@ -90,7 +90,7 @@ pub(super) fn node(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Bl
     let mut blockers = Vec::from_iter(voter.and_then(|own| member(cluster, own)));
     // A restore can leave a working control plane node without a configuration.
     let facts = machine.facts;
-    let may_work = facts.has_joined == Yes && facts.is_member != No && !facts.is_down();
+    let may_work = facts.has_joined != No && facts.is_member != No && !facts.is_down();
     if machine.is_control_plane() && may_work {
         let released = input.released.iter().filter(|it| it.is_control_plane());
         let earlier = released.filter(|it| cluster.removals.contains(&it.machine));
@@ -108,7 +108,7 @@ pub(super) fn member(cluster: &ClusterState<'_>, peer: &Peer) -> Option<Blocker>
     if owner.is_some_and(|it| it.facts.has_data == No) && cluster.input.etcd?.has_leader() {
         return None;
     }
-    let owner = owner.filter(|it| it.facts.has_data != No && it.facts.is_reinstalled != Yes);
+    let owner = owner.filter(|it| it.facts.has_data != No);
     let busy = cluster.busy(|it| it.machine.is_control_plane() && peer.is_up && !it.is_draining());
     let in_use = owner.map(|it| Blocker::EtcdMemberInUse(it.machine.clone()));
     in_use.or(busy).or(quorum_without(cluster, peer))
@@ -137,7 +137,7 @@ fn quorum_without(cluster: &ClusterState<'_>, peer: &Peer) -> Option<Blocker> {
     };
     // A member that is inferred from its Node still counts as up for a while after its host has gone down.
     let is_counted = |it: &MachineState| cluster.input.peer_of(it).is_some_and(|it| it.is_up);
-    let unseen = cluster.that(|it| it.machine.facts.responds == No && is_counted(it.machine));
+    let unseen = cluster.that(|it| it.machine.facts.is_unseen() && is_counted(it.machine));
     let unreachable = |it: &&MachineState| format!("{} is unreachable over SSH", it.machine);
     match is_kept {
         true => unseen.first().map(unreachable).map(Blocker::StateUnknown),

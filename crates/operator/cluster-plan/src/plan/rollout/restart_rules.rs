@@ -5,8 +5,9 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use nico_api::kubernetes_cluster::Change;
 use nico_etcd::{Effect, Quorum};
 
-use crate::plan::etcd::Membership;
-use crate::plan::facts::Truth::{No, Yes};
+use crate::plan::etcd::{Membership, Peer};
+use crate::plan::facts::Repair::WaitsToJoin;
+use crate::plan::facts::Truth::No;
 use crate::plan::readiness::MachineState;
 use crate::role::Role;
 
@@ -21,14 +22,10 @@ pub(super) fn blockers(
     change: Change,
 ) -> Vec<Blocker> {
     let (input, is_serving) = (cluster.input, machine.facts.is_serving());
-    let mut blockers = vec![];
-    if !machine.facts.needs_repair() {
-        blockers.extend(input.uncertainty());
-        if !is_serving {
-            let cause = "its Node and its host disagree on whether it works".to_owned();
-            return vec![blockers.pop().unwrap_or(Blocker::StateUnknown(cause))];
-        }
+    if let Some(blocker) = unknown(cluster, machine, change) {
+        return vec![blocker];
     }
+    let mut blockers = Vec::from_iter(input.uncertainty().filter(|_| is_serving));
     if is_serving || change != Change::Update {
         let busy = cluster.that(|it| it.is_beside(machine) && it.is_being_reconfigured());
         blockers.extend(after(Change::Update, busy));
@@ -63,6 +60,26 @@ pub(super) fn blockers(
         blockers.extend(join_rules::in_progress(cluster, machine));
     }
     blockers
+}
+
+/// The blockers of a first activation. An earlier attempt may have left the machine running.
+pub(super) fn first_activation(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
+    if machine.facts.is_serving() {
+        return blockers(cluster, machine, Change::Join);
+    }
+    Vec::from_iter(unknown(cluster, machine, Change::Join).or(quorum_at_risk(cluster, machine)))
+}
+
+/// Blocks a machine whose own facts are unknown. In an outage, an update may be the only way to reach its data.
+fn unknown(cluster: &ClusterState<'_>, machine: &MachineState, change: Change) -> Option<Blocker> {
+    let (input, facts) = (cluster.input, machine.facts);
+    if facts.is_in_doubt() {
+        let cause = "its Node and its host disagree on whether it works".to_owned();
+        return input.uncertainty().or(Some(Blocker::StateUnknown(cause)));
+    }
+    let is_known = machine.is_registered() || facts.is_member != No && change != Change::Join;
+    let waits = facts.is_unseen() && is_known && (input.is_reachable() || change == Change::Reboot);
+    waits.then(|| Blocker::StateUnknown(machine.host.problem.clone()))
 }
 
 /// Blocks the restart of a worker once `rollout.maxUnavailableWorkers` is reached. Workers that are down
@@ -111,15 +128,12 @@ fn serving_control_plane(
     unhealthy.extend(cluster.lost_control_planes(machine));
     unhealthy.sort_by_key(|it| &it.machine);
     unhealthy.dedup_by_key(|it| &it.machine);
-    let is_outside = |it: &MachineState| {
-        let is_new = it.facts.has_joined != Yes || it.awaits_join();
-        is_new && it.facts.is_member != Yes && (it.is_on_hold || !it.is_registered())
-    };
     // Machines outside etcd wait for this join or running update, so counting them would deadlock.
     let is_awaited =
         change == Change::Join || cluster.node(machine).is_some_and(RolloutNode::is_changing);
-    let counted = unhealthy.iter().filter(|it| !is_awaited || !is_outside(it));
-    let mut blockers = Vec::from_iter(names(counted.copied()).map(Blocker::ControlPlaneUnhealthy));
+    let is_counted = |it: &&MachineState| !is_awaited || !it.facts.has(WaitsToJoin);
+    let counted = names(unhealthy.iter().copied().filter(is_counted));
+    let mut blockers = Vec::from_iter(counted.map(Blocker::ControlPlaneUnhealthy));
     // A Node can be Ready before the first activation has restarted it, or has been rolled back.
     let joining = cluster
         .that(|it| is_idle(it) && it.stage == Stage::Joining && it.machine.facts.is_serving());
@@ -127,10 +141,7 @@ fn serving_control_plane(
     blockers.extend(input.api_not_ready());
     let restarting = cluster.that(|it| it.is(machine) || it.active.is_some() && !it.is_draining());
     blockers.extend(cluster.unhealthy_peers(&[unhealthy, restarting].concat()));
-    let leaving = input
-        .leaving
-        .iter()
-        .filter(|it| cluster.is_leaving_etcd(it));
+    let leaving = (input.leaving.iter()).filter(|it| cluster.is_leaving_etcd(it));
     blockers.extend(after(Change::Remove, leaving));
     blockers
 }
@@ -143,18 +154,18 @@ pub(super) fn quorum_at_risk(
 ) -> Option<Blocker> {
     let input = cluster.input;
     let is_node = |it: &MachineState| it.is_control_plane() && it.is_registered();
+    let all = (input.machines.iter().chain(input.excluded)).chain(input.leaving);
     let (mut quorum, counts) = match input.etcd {
         Some(etcd) => {
             let own = input.peer_of(machine)?;
             // A member whose host cannot be inspected may well be up.
-            let is_hidden = !own.is_up && !own.is_learner && machine.facts.responds == No;
+            let is_hidden = !own.is_up && !own.is_learner && machine.facts.is_unseen();
             let mut quorum = etcd.quorum();
             quorum.healthy += usize::from(is_hidden);
             (quorum, is_hidden || own.votes())
         }
         None => {
-            let staying = input.machines.iter().chain(input.excluded);
-            let nodes = staying.chain(input.leaving).filter(|it| is_node(it));
+            let nodes = all.clone().filter(|it| is_node(it));
             let quorum = Quorum {
                 voters: nodes.clone().count(),
                 healthy: nodes.filter(|it| !it.facts.is_down()).count(),
@@ -172,12 +183,13 @@ pub(super) fn quorum_at_risk(
             return input.uncertainty();
         }
     }
-    let votes = |it: &MachineState| match input.peer_of(it) {
-        Some(peer) => peer.votes(),
-        None => input.etcd.is_none() && is_node(it) && !it.facts.is_down(),
+    let is_activating = |it: &MachineState| cluster.node(it).is_some_and(|it| it.is_activating);
+    let may_stop = |it: &&MachineState| match input.etcd {
+        Some(_) => input.peer_of(it).is_some_and(Peer::votes) && is_activating(it),
+        None => is_node(it) && !it.facts.is_down() && (it.facts.is_in_doubt() || is_activating(it)),
     };
-    let restarting = cluster.that(|it| !it.is(machine) && it.is_activating && votes(it.machine));
-    quorum.healthy = quorum.healthy.saturating_sub(restarting.len());
+    let others = all.filter(|it| it.machine != machine.machine);
+    quorum.healthy = (quorum.healthy).saturating_sub(others.filter(may_stop).count());
     (counts && holds && quorum.stopping(true) == Effect::Lost)
         .then_some(Blocker::EtcdQuorumAtRisk(quorum))
 }

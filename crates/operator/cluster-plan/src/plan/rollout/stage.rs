@@ -5,8 +5,8 @@
 
 use k8s_openapi::jiff::Timestamp;
 
-use super::super::readiness::{ConfigurationState, MachineState};
 use crate::plan::facts::Truth::Yes;
+use crate::plan::readiness::{ConfigurationState, MachineState};
 
 /// The stage of a machine in a rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -14,6 +14,7 @@ mod outages;
 mod permits;
 mod removal;
 mod staging;
+mod unknowns;
 mod versions;
 
 use std::collections::BTreeMap;
@@ -300,6 +301,15 @@ impl Case {
     }
 
     fn step(&self) -> RolloutPlan {
+        self.with_input(|_| {}, plan)
+    }
+
+    /// Calls `run` with the input of the planner, after `edit` has seen each machine with its facts.
+    fn with_input<T>(
+        &self,
+        edit: impl Fn(&mut MachineState),
+        run: impl FnOnce(&RolloutInput<'_>) -> T,
+    ) -> T {
         let (mut members, mut excluded, mut leaving) = (
             self.members.clone(),
             self.excluded.clone(),
@@ -308,15 +318,17 @@ impl Case {
         for machine in members.iter_mut().chain(&mut excluded).chain(&mut leaving) {
             let host = self.hosts.get(machine.machine.as_str()).cloned();
             let host = host.unwrap_or_default();
+            machine.host.control_plane = host.control_plane();
             machine.host.problem = host.problem();
             machine.facts = Facts::of(machine, &host, self.etcd.as_ref());
+            edit(machine);
         }
-        plan(&RolloutInput {
+        run(&RolloutInput {
             awaited_backup: self.awaited_backup,
             machines: &members,
             excluded: &excluded,
             released: &[],
-
+            is_inspected: self.hosts.values().any(|it| it.inspection.is_some()),
             distribution: self.distribution,
             etcd: self.etcd.as_ref(),
             requested: &Vec::from_iter(&self.requested),

@@ -2,7 +2,7 @@
 
 use nico_api::kubernetes_cluster::{Change, RolloutOrder};
 
-use crate::plan::facts::Truth::No;
+use crate::plan::facts::Repair::ApiServerWorks;
 use crate::plan::readiness::ConfigurationState;
 use crate::role::Role;
 
@@ -87,7 +87,7 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
             !machine.facts.has_stopped_etcd(),
             !machine.facts.is_down(),
             // A node that only lacks its scheduler may have the last API server.
-            machine.facts.runs_components == No,
+            machine.facts.has(ApiServerWorks),
             peer.is_none_or(|peer| peer.problem.is_none()),
             peer.is_some_and(|peer| peer.is_leader),
         )

@@ -9,6 +9,7 @@ use crate::observed::Workload;
 use crate::plan::etcd::{Membership, Peer};
 use crate::plan::facts::Truth;
 use crate::plan::history::last_status;
+use crate::plan::host::ControlPlane;
 use crate::plan::inventory::UNKNOWN_DISTRIBUTION;
 use crate::role::Role;
 
@@ -27,10 +28,10 @@ impl Report<'_> {
     pub(super) fn api_servers(&self) -> Vec<ApiServerStatus> {
         let control_planes = self.members(Role::ControlPlane);
         control_planes
-            .filter(|machine| machine.facts.serves_api != Truth::Unknown)
+            .filter(|machine| machine.host.control_plane != ControlPlane::Unchecked)
             .map(|machine| ApiServerStatus {
                 machine: machine.machine.to_string(),
-                ready: machine.facts.serves_api == Truth::Yes,
+                ready: machine.host.control_plane.serves_api(),
                 version: machine.host.version.clone(),
                 message: machine.api_problem().map(str::to_owned),
                 component_problem: machine.component_problem().map(str::to_owned),

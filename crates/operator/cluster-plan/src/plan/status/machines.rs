@@ -20,7 +20,7 @@ impl Report<'_> {
     fn counts_as_ready(&self, member: &MachineState) -> bool {
         // A host that etcd does not list may run the API server of another cluster.
         let is_member = self.inventory.etcd.is_none() || member.facts.is_member == Truth::Yes;
-        let serves_api = member.facts.serves_api == Truth::Yes && is_member;
+        let serves_api = member.host.control_plane.serves_api() && is_member;
         member.is_ready() && (!self.observed.has_stale_nodes(self.now) || serves_api)
     }
 
@@ -109,9 +109,7 @@ impl Report<'_> {
         };
         let is_applied = |member: &&MachineState| member.progress().is_none();
         let has_failing_api_server = |member: &&MachineState| {
-            is_applied(member)
-                && member.node == NodeState::Ready
-                && member.facts.serves_api == Truth::No
+            is_applied(member) && member.node == NodeState::Ready && member.api_problem().is_some()
         };
         if members.iter().any(|member| member.is_stalled()) {
             Reason::ConfigurationFailed
@@ -183,7 +181,7 @@ impl Report<'_> {
             .collect();
         let in_progress = &self.assessment.rollout.in_progress;
         let is_up_during_update = |it: &&MachineState| {
-            let works = it.api_problem().or(it.component_problem()).is_none();
+            let works = !it.host.control_plane.has_failed();
             let is_up = it.node == NodeState::Ready && it.is_fresh && works;
             is_up && !it.is_ready() && in_progress.contains(&it.machine)
         };

@@ -238,7 +238,11 @@ fn no_machine_joins_with_a_newer_kubernetes_than_the_control_plane() {
 #[test]
 fn the_node_of_a_reinstalled_machine_stays_while_paused_or_without_a_quorum() {
     for (paused, third, expected) in [
-        (false, Healthy, &["delete node of cp-02"][..]),
+        (
+            false,
+            Healthy,
+            &["delete node of cp-02", "remove a member from cp-01"][..],
+        ),
         (true, Healthy, &[]),
         (false, Unhealthy, &[]),
     ] {
@@ -250,6 +254,7 @@ fn the_node_of_a_reinstalled_machine_stays_while_paused_or_without_a_quorum() {
         let members = [("cp-01", Healthy), ("cp-02", Unhealthy), ("cp-03", third)];
         let mut case = Case::of(&lines).observed(Distribution::K3s, &members);
         *case.host("cp-02") = reinstalled();
+        case.peers()[0].is_leader = third == Healthy;
         case.paused = paused;
         assert_eq!(case.moves(), expected, "{paused} {third:?}");
     }
