@@ -213,7 +213,7 @@ reasons! {
     BlockerReason {
         Paused = "The cluster is paused by `nico pause` or `spec.paused`.",
         SourceUnresolved = "The Git reference cannot be resolved.",
-        StateUnknown = "The workload cluster is unreachable, or has not been reachable for long enough after an outage.",
+        StateUnknown = "The workload cluster is unreachable or has only just recovered, or the state of a node cannot be determined.",
         NotStaged = "The desired revision has not been staged on a machine yet.",
         AnotherChangeFirst = "Another machine has to finish its update, reboot, join or removal first.",
         MachinesMissing = "Some of the Machines that the cluster should have are not selected yet.",
