@@ -21,4 +21,5 @@ mod sync_crashes;
 mod tutorial;
 mod virtual_ip;
 mod web_ui;
+mod web_ui_pushes;
 mod web_ui_rollout;

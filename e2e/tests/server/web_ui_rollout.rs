@@ -199,7 +199,7 @@ async fn the_machine_is_read_and_protected(laptop: &Laptop, browser: &Browser) -
     browser.open("machines/default/cp/generations")?;
     browser.shows("Running").await?;
     browser.open("machines/default/cp/remove")?;
-    browser.shows("cp is still in Git").await?;
+    browser.shows("would have no control plane node").await?;
 
     authorize(laptop, "spare")?;
     laptop.nico("machines add 10.0.0.21")?;

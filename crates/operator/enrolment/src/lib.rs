@@ -20,6 +20,7 @@ mod members;
 pub mod preflight;
 mod programs;
 mod virtual_ip;
+mod yaml_edit;
 
 pub use error::Error;
-pub use fleet::{Destination, Fleet, KEY_SECRET, Removal, acceptance, rotation};
+pub use fleet::{Destination, Fleet, KEY_SECRET, Removal, acceptance, lists, rotation};

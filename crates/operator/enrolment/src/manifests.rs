@@ -34,6 +34,12 @@ pub fn yaml(object: &impl Serialize) -> String {
     serde_saphyr::to_string(&manifest).expect("JSON can be written as YAML")
 }
 
+/// Removes a Machine, and its name in the clusters, from the text of a file. Comments and layout stay as they are.
+/// Returns an empty text if no object remains, and `None` for a layout that cannot be edited.
+pub fn without_machine(text: &str, machine: &str) -> Option<String> {
+    crate::yaml_edit::remove_machine(text, machine)
+}
+
 /// Reads the objects in a file, in the YAML and JSON files of a directory, or on standard input for `-`.
 ///
 /// # Errors

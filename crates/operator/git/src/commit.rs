@@ -27,6 +27,7 @@ pub struct TreeEntry {
     pub path: String,
     /// Size in bytes of a regular file. `None` for a symbolic link or a submodule.
     pub size: Option<usize>,
+    pub(crate) mode: String,
     object: String,
 }
 
@@ -83,6 +84,11 @@ impl FetchedCommit {
         Ok(commit)
     }
 
+    /// Returns the hash.
+    pub fn id(&self) -> &CommitId {
+        &self.id
+    }
+
     /// Returns the first line of the commit message.
     ///
     /// # Errors
@@ -117,6 +123,7 @@ impl FetchedCommit {
             Some(TreeEntry {
                 path: path.to_owned(),
                 size: size.parse().ok().filter(|_| mode.starts_with("100")),
+                mode: mode.to_owned(),
                 object: object.to_owned(),
             })
         };

@@ -217,7 +217,7 @@ impl GitError {
 }
 
 /// The last lines that say something, on one line, without user information in URLs.
-fn last_words(standard_error: &str) -> String {
+pub(crate) fn last_words(standard_error: &str) -> String {
     let mut lines: Vec<&str> = standard_error
         .lines()
         .map(str::trim)

@@ -11,6 +11,7 @@
 //! - [`LargeFileError`]: why the content of files in Git LFS cannot be had
 //! - [`resolve()`]: a branch, a tag or the default branch as a commit
 //! - [`FetchedCommit`]: the files and the signature of one commit
+//! - [`NewCommit`], [`Branch`]: changes to those files, and their push
 //!
 //! Credentials reach `git` through memory that only this user's processes can open, or through an
 //! SSH agent on a private socket; never through an argument, a variable, a URL or a file.
@@ -22,6 +23,7 @@ mod error;
 mod large_files;
 mod login;
 mod memory;
+mod push;
 mod resolve;
 mod server_access;
 mod signature;
@@ -35,6 +37,7 @@ pub use memory::Memory;
 pub use nico_api::names::{CommitId, GitUrl};
 #[cfg(feature = "test-server")]
 pub use nico_git_server as test_server;
+pub use push::{Branch, NewCommit, PushError};
 pub use resolve::{default_branch, resolve};
 pub use server_access::ServerAccess;
 pub use signature::{SignatureError, SigningKey};

@@ -1,5 +1,6 @@
 //! The operations behind `nico sync`, and those that `nico init` and the server need.
 
+pub(crate) mod removal;
 pub(crate) mod secrets;
 
 use std::time::Duration;

@@ -11,7 +11,7 @@
 //! | `repository`, `observe`, `observed`, `dry_run` | read Git and the API, and dry-run the writes |
 //! | `plan` | decides the writes, the status and the Events; no I/O |
 //! | `execute`, `controller`, `metrics` | perform the plan, and run the control loop |
-//! | `client` | the operations behind `nico sync` |
+//! | `client` | the operations behind `nico sync`, and the web UI's commit that removes a machine |
 //! | `validation` | runs the same checks on a working tree, for `nico preflight` |
 //! | `schemas` | checks manifests without an API server, for `nico plan --ref` |
 
@@ -34,6 +34,7 @@ mod repository;
 mod schemas;
 mod validation;
 
+pub use client::removal::commit_removal;
 pub use client::secrets::{recipients, webhook_token};
 pub use client::{
     Error, approve, disable, enable, forget_commits, get, list, prunable, prune, release, sync_now,

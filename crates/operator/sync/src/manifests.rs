@@ -17,7 +17,7 @@ pub use crate::duplicates::duplicate_key;
 pub const MAX_BYTES: usize = 16 << 20;
 
 /// The start of a value that SOPS has encrypted.
-const ENCRYPTED: &str = "ENC[AES256_GCM,";
+pub(crate) const ENCRYPTED: &str = "ENC[AES256_GCM,";
 
 const SECRET_FIELDS: [&str; 2] = ["data", "stringData"];
 
@@ -39,6 +39,11 @@ pub fn is_manifest(path: &str) -> bool {
     let extension = Path::new(path).extension().unwrap_or_default();
     let is_known = |known: &&str| extension.eq_ignore_ascii_case(known);
     ["yaml", "yml", "json"].iter().any(is_known) && !is_hidden(path)
+}
+
+/// Like [`is_manifest`], for a path from the root of the repository. `directory` is normalized.
+pub(crate) fn is_manifest_in(directory: &str, path: &str) -> bool {
+    (path.strip_prefix(directory)).is_some_and(|it| is_manifest(it.trim_start_matches('/')))
 }
 
 /// Returns the error for a symbolic link or submodule that may stand for manifests. `path` is from the root of the

@@ -123,14 +123,9 @@ impl Snapshots {
         }
         let (mut entries, mut errors) = (Vec::new(), Vec::new());
         for entry in commit.entries(&source.path).await? {
-            let relative = entry
-                .path
-                .strip_prefix(&source.path)
-                .unwrap_or_default()
-                .trim_start_matches('/');
             if entry.size.is_none() {
                 errors.extend(manifests::link_error(&entry.path, &source.path));
-            } else if manifests::is_manifest(relative) {
+            } else if manifests::is_manifest_in(&source.path, &entry.path) {
                 entries.push(entry);
             }
         }

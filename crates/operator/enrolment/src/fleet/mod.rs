@@ -25,7 +25,7 @@ use crate::edits::{self, LabelChanges};
 use crate::error::Error;
 pub use adding::KEY_SECRET;
 pub use destination::Destination;
-pub use removal::Removal;
+pub use removal::{Removal, lists};
 
 const BLINK: &str = include_str!("blink.sh");
 

@@ -4,7 +4,7 @@ use kube::api::{DeleteParams, ListParams, Preconditions};
 use kube::runtime::wait::await_condition;
 use kube::{Api, ResourceExt};
 use nico_api::kubernetes_cluster::Plane;
-use nico_api::{KubernetesCluster, Machine, NixosConfiguration, labels};
+use nico_api::{GitSync, KubernetesCluster, Machine, NixosConfiguration, labels};
 use nico_cluster_plan::naming::label_value;
 use nico_runtime::causes::chain;
 
@@ -33,6 +33,23 @@ impl Fleet {
         names: &[&str],
         is_forced: bool,
     ) -> Result<Vec<Removal>, Error> {
+        self.plan(names, is_forced, None).await
+    }
+
+    /// Like [`Self::plan_removals`], for a machine that is first removed from the manifests of `sync`.
+    ///
+    /// # Errors
+    /// As for [`Self::plan_removals`].
+    pub async fn plan_removal(&self, name: &str, sync: Option<&GitSync>) -> Result<Removal, Error> {
+        Ok(self.plan(&[name], false, sync).await?.remove(0))
+    }
+
+    async fn plan(
+        &self,
+        names: &[&str],
+        is_forced: bool,
+        edited: Option<&GitSync>,
+    ) -> Result<Vec<Removal>, Error> {
         let (client, all) = (&self.client, ListParams::default());
         let clusters = Api::namespaced(client.clone(), &self.namespace);
         let clusters: Vec<KubernetesCluster> = clusters.list(&all).await?.items;
@@ -47,7 +64,7 @@ impl Fleet {
                 it.spec.machine_ref.name == *name && !it.labels().contains_key(labels::CLUSTER)
             });
             let cause = match (cluster, standalone) {
-                (Some(cluster), _) => refusal(cluster, name, names, is_forced),
+                (Some(cluster), _) => refusal(cluster, name, names, is_forced, edited),
                 (None, Some(configuration)) if !is_forced => Some(format!(
                     "a NixosConfiguration is applied to it; run `nico delete nixconf/{}` first",
                     configuration.name_any()
@@ -147,7 +164,8 @@ fn has_claimed(cluster: &KubernetesCluster, machine: &Machine) -> bool {
     machine.label(labels::CLUSTER) == Some(&label_value(&cluster.name_any()))
 }
 
-fn lists(cluster: &KubernetesCluster, machine: &str) -> bool {
+/// Whether a cluster that is not being deleted names `machine` in its spec.
+pub fn lists(cluster: &KubernetesCluster, machine: &str) -> bool {
     let planes = [
         Some(&cluster.spec.control_plane),
         cluster.spec.data_plane.as_ref(),
@@ -157,12 +175,14 @@ fn lists(cluster: &KubernetesCluster, machine: &str) -> bool {
         && (planes.filter_map(Plane::named_machines).flatten()).any(|name| name == machine)
 }
 
-/// Returns the reason why `machine` cannot leave `cluster` together with `all` other machines, with advice.
+/// Returns the reason why `machine` cannot leave `cluster` together with `all` other machines, with advice. The
+/// manifests of `edited` are changed before the removal.
 fn refusal(
     cluster: &KubernetesCluster,
     machine: &str,
     all: &[&str],
     is_forced: bool,
+    edited: Option<&GitSync>,
 ) -> Option<String> {
     let (name, spec) = (cluster.name_any(), &cluster.spec);
     if lists(cluster, machine) {
@@ -172,7 +192,8 @@ fn refusal(
                 "cluster {name} would have no control plane node; add another one first, or run `nico delete {name}`"
             ));
         }
-        return edits::applied_by(cluster).map(|tool| {
+        let is_edited = edited.is_some_and(|it| it.contains("KubernetesCluster", &name));
+        return edits::applied_by(cluster).filter(|_| !is_edited).map(|tool| {
             format!("the manifest of cluster {name}, which {tool} applies, lists it; remove it there first")
         });
     }
@@ -228,7 +249,7 @@ mod tests {
                 "spec": spec,
                 "status": {"selectedControlPlaneMachines": ["a"]},
             }));
-            let cause = refusal(&cluster.unwrap(), removed[0], removed, is_forced);
+            let cause = refusal(&cluster.unwrap(), removed[0], removed, is_forced, None);
             let is_expected = match (&cause, expected) {
                 (Some(cause), Some(words)) => cause.contains(words),
                 (cause, expected) => cause.is_none() && expected.is_none(),

@@ -10,9 +10,9 @@ use nico_api::kubernetes_cluster::Endpoint;
 use nico_api::{KubernetesCluster, Machine};
 use serde_json::{Value, json};
 
-use super::{roles, yaml_edit};
+use super::roles;
 use crate::error::Error;
-use crate::manifests;
+use crate::{manifests, yaml_edit};
 
 /// The directory of the manifests in a repository.
 pub const DIRECTORY: &str = "manifests";

@@ -13,7 +13,6 @@ mod roles;
 mod target;
 mod template;
 mod upgrade;
-mod yaml_edit;
 
 use std::path::Path;
 

@@ -16,21 +16,21 @@ use nico_api::{EtcdBackup, GitSync, KubernetesCluster, git_sync, netboot};
 use nico_clusters::plan::rollback::{self, Proposal};
 use nico_clusters::report::text::short;
 use nico_enrolment::edits::{self, Editable, edit};
-use nico_enrolment::{Destination, Error, Fleet, Removal, kubeconfig};
+use nico_enrolment::{Destination, Error, Fleet, kubeconfig};
 use nico_runtime::causes::chain;
 use nico_runtime::events::Events;
 
 use super::components::path;
-use super::creation::{self, Creation};
+use super::creation;
 use super::draft::Draft;
 use super::error::RequestError;
 use super::session::Session;
 use super::state::{WebUi, is_cached};
-use super::{revisions, route};
+use super::{removal, revisions, route};
 use crate::audit::TARGET;
 
 /// The reporting controller of the Events that the web UI publishes.
-const REPORTER: &str = "nico-page";
+pub(super) const REPORTER: &str = "nico-page";
 
 const INVITATION_SECONDS: u32 = 3600;
 
@@ -103,6 +103,7 @@ pub(super) async fn on_add(form: Submission) -> Response {
 pub(super) async fn on_repository(form: Submission) -> Response {
     let result = match form.fields.field("action") {
         "download" => form.download_repository(),
+        "push" => form.push_repository().await,
         _ => form.create_repository().await,
     };
     form.answer("/ui/repository", &[], result).await
@@ -229,7 +230,7 @@ impl Submission {
                     "requested the reboot".to_owned(),
                 )
             }
-            "remove" => return self.remove(fleet, namespace, name).await,
+            "remove" => return self.remove(namespace, name).await,
             _ => return Err(RequestError::NotFound),
         };
         self.record(&machine, reason, &note).await;
@@ -238,48 +239,23 @@ impl Submission {
         Ok(back)
     }
 
-    async fn remove(
-        &self,
-        fleet: Fleet,
-        namespace: &str,
-        name: &str,
-    ) -> Result<Response, RequestError> {
-        self.fields.confirm(name)?;
-        let removal = plan_removal(&self.ui, &self.session, namespace, name).await?;
-        // The user must have seen that data is erased.
-        if removal
-            .cluster
-            .as_ref()
-            .map(ResourceExt::name_any)
-            .unwrap_or_default()
-            != self.fields.field("cluster")
-        {
+    async fn remove(&self, namespace: &str, name: &str) -> Result<Response, RequestError> {
+        let Self {
+            ui,
+            session,
+            fields,
+        } = self;
+        fields.confirm(name)?;
+        let plan = removal::plan(ui, session, namespace, name).await?;
+        if (plan.premises().iter()).any(|(name, value)| fields.field(name) != value) {
             return Err(Error::Refused(format!(
-                "nothing was changed: the cluster of {name} has changed; confirm again"
+                "nothing was changed: the cluster or the manifests of {name} have changed; confirm again"
             ))
             .into());
         }
-        fleet.deselect(std::slice::from_ref(&removal)).await?;
-        self.record(
-            &removal.machine,
-            "RemovalRequested",
-            "requested the removal",
-        )
-        .await;
-        if removal.cluster.is_none() {
-            fleet.remove(&removal).await?;
-            self.ui
-                .catch_up(|cache| cache.machines.get(namespace, name).is_none())
-                .await;
-            return Ok(redirect("/ui/machines"));
-        }
-        // Leaving a cluster takes minutes, or waits until the cluster is resumed.
-        let events = Events::new(self.ui.client.clone(), REPORTER);
-        tokio::spawn(async move {
-            if let Err(error) = fleet.remove(&removal).await {
-                edits::record(&events, &removal.machine, "RemovalFailed", chain(&error)).await;
-            }
-        });
+        // A task, so that a browser that disconnects does not stop the removal after the push.
+        let started = tokio::spawn(plan.start(ui.clone(), session.clone(), fields.clone())).await;
+        started.map_err(|error| Error::Refused(chain(&error)))??;
         Ok(redirect("/ui/machines"))
     }
 
@@ -339,11 +315,13 @@ impl Submission {
         Ok(redirect("/ui/repository"))
     }
 
+    async fn push_repository(&self) -> Result<Response, RequestError> {
+        creation::push(&self.ui, &self.session, &self.fields).await?;
+        Ok(redirect("/ui/"))
+    }
+
     fn download_repository(&self) -> Result<Response, RequestError> {
-        let Creation::Done(created) = self.ui.creation.borrow().clone() else {
-            let why = "the server no longer has the repository; create it again";
-            return Err(Error::Refused(why.to_owned()).into());
-        };
+        let created = creation::result(&self.ui)?;
         let file = format!("{}.tar", creation::DIRECTORY);
         Ok(attachment(
             &file,
@@ -511,29 +489,6 @@ pub(super) async fn open_fleet(
 ) -> Result<Fleet, Error> {
     let fleet = Fleet::open(session.client(ui), namespace, REPORTER).await?;
     Ok(fleet.on_behalf_of(session.user()))
-}
-
-/// Checks that a machine can be removed, as `nico machines remove` does. Changes nothing.
-pub(super) async fn plan_removal(
-    ui: &WebUi,
-    session: &Session,
-    namespace: &str,
-    name: &str,
-) -> Result<Removal, Error> {
-    let syncs = ui.snapshot().await.syncs;
-    let has_it = |it: &&GitSync| {
-        it.namespace().as_deref() == Some(namespace) && it.contains("Machine", name)
-    };
-    let sync = syncs.iter().find(has_it);
-    if let Some(sync) = sync {
-        return Err(Error::Refused(format!(
-            "{name} is still in Git, so the next sync would create it again. First delete its Machine from {}/, take its name \
-             out of the cluster's manifest there, and push. The machine then leaves its cluster, and you can remove it here",
-            sync.spec.path.trim_end_matches('/')
-        )));
-    }
-    let fleet = open_fleet(ui, session, namespace).await?;
-    Ok(fleet.plan_removals(&[name], false).await?.remove(0))
 }
 
 /// Checks that a cluster can return to the commit in the field `to`, as `nico rollback` does. Changes nothing.

@@ -1,12 +1,13 @@
-//! Creates the first repository as `nico init` does, and keeps it in memory for the user to download and push.
+//! Creates the first repository as `nico init` does, and keeps it in memory until the user pushes or downloads it.
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
-use kube::Client;
-use nico_api::GitSyncSpec;
+use kube::{Client, ResourceExt};
 use nico_api::git_sync::DEFAULT_NAME;
 use nico_api::names::GitUrl;
+use nico_api::{GitSync, GitSyncSpec};
 use nico_clusters::report::snapshot::Snapshot;
 use nico_enrolment::init::{self, EndpointChoice, Login, Options};
 use nico_enrolment::{Error, Fleet, erasure};
@@ -15,6 +16,8 @@ use tempfile::TempDir;
 
 use super::draft::Draft;
 use super::error::explain;
+use super::push;
+use super::session::Session;
 use super::state::WebUi;
 
 /// The namespace of the machines, and of everything that is created for them.
@@ -22,6 +25,9 @@ pub(super) const NAMESPACE: &str = "default";
 
 /// The directory in the archive.
 pub(super) const DIRECTORY: &str = "clusters";
+
+/// Maximum time to wait for the first sync before the overview is shown.
+const SYNC_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The state of the last request to create a repository.
 #[derive(Clone, Default)]
@@ -35,11 +41,36 @@ pub(super) enum Creation {
 }
 
 pub(super) struct Created {
+    /// Distinguishes this repository from those of other attempts, so that a push sends what the user has seen.
+    pub(super) id: String,
+    pub(super) cluster: String,
+    /// The Git sync as it was set up for the repository.
+    pub(super) sync: GitSync,
     pub(super) archive: Vec<u8>,
     pub(super) notes: Vec<String>,
     pub(super) deploy_key: Option<String>,
     /// Describes the disks that the push erases.
     pub(super) erased: Vec<String>,
+}
+
+impl Created {
+    /// Whether the user has to edit the files before the push.
+    pub(super) fn is_incomplete(&self) -> bool {
+        self.notes.iter().any(|it| it.contains("TO DO"))
+    }
+
+    /// Checks that the form was for this repository, and confirms its erasures.
+    fn check_push(&self, fields: &Draft) -> Result<(), Error> {
+        if self.id != fields.field("repository") || self.is_incomplete() {
+            return Err(refused(
+                "nothing was changed: the repository was created again; review it first",
+            ));
+        }
+        if !self.erased.is_empty() {
+            fields.confirm(&self.cluster)?;
+        }
+        Ok(())
+    }
 }
 
 /// Whether the server has nothing yet that a new repository would replace.
@@ -72,6 +103,42 @@ pub(super) async fn start(ui: &Arc<WebUi>, fleet: Fleet, fields: &Draft) -> Resu
         };
         ui.creation.send_replace(creation);
     });
+    Ok(())
+}
+
+/// Returns the repository that was created last.
+pub(super) fn result(ui: &WebUi) -> Result<Arc<Created>, Error> {
+    match &*ui.creation.borrow() {
+        Creation::Done(created) => Ok(created.clone()),
+        _ => Err(refused(
+            "the server no longer has the repository; create it again",
+        )),
+    }
+}
+
+/// Pushes the repository, and starts the sync.
+pub(super) async fn push(ui: &WebUi, session: &Session, fields: &Draft) -> Result<(), Error> {
+    let created = result(ui)?;
+    if !is_possible(&ui.snapshot().await) {
+        return Err(refused("the server already has a repository or a cluster"));
+    }
+    created.check_push(fields)?;
+    let unpacked = TempDir::new().and_then(|parent| {
+        let unpacked = tar::Archive::new(&created.archive[..]).unpack(parent.path());
+        unpacked.map(|()| parent)
+    });
+    let parent = unpacked.map_err(unwritable)?;
+    let branch = push::authorize(push::branch(ui, &created.sync).await?, fields);
+    let pushed = branch.create(&parent.path().join(DIRECTORY)).await;
+    let if_outdated = "start again with an empty repository";
+    pushed.map_err(|error| push::advise(&branch, &error, if_outdated))?;
+    // The overview shows the result of the sync, whatever it is.
+    let client = session.client(ui);
+    let synced = nico_sync::sync_now(&client, NAMESPACE, DEFAULT_NAME, SYNC_TIMEOUT).await;
+    if synced.is_ok_and(|it| it.contains("KubernetesCluster", &created.cluster)) {
+        ui.catch_up(|cache| cache.clusters.get(NAMESPACE, &created.cluster).is_some())
+            .await;
+    }
     Ok(())
 }
 
@@ -118,7 +185,6 @@ async fn options(fields: &Draft) -> Result<Options, Error> {
 }
 
 async fn create(client: &Client, fleet: &Fleet, options: &Options) -> Result<Created, Error> {
-    let unwritable = |error| refused(&format!("cannot write the repository: {error}"));
     let parent = TempDir::new().map_err(unwritable)?;
     let directory = parent.path().join(DIRECTORY);
     let mut outcome = init::create(fleet, &directory, options).await?;
@@ -127,16 +193,20 @@ async fn create(client: &Client, fleet: &Fleet, options: &Options) -> Result<Cre
     let erased = (erasures.iter().zip(&layouts)).flat_map(|(it, disks)| it.describe(disks));
     let archive = pack(&directory).map_err(unwritable)?;
 
-    let cluster = outcome.cluster.spec;
+    let (name, cluster) = (outcome.cluster.name_any(), outcome.cluster.spec);
     let mut spec = GitSyncSpec::new(cluster.git_repo.unwrap_or_default());
     (spec.reference, spec.credentials_ref) = (outcome.branch, cluster.credentials_ref);
     let enabled = nico_sync::enable(client, NAMESPACE, DEFAULT_NAME, spec).await;
-    enabled.map_err(|it| refused(&format!("cannot set up the Git sync: {}", chain(&it))))?;
+    let sync =
+        enabled.map_err(|it| refused(&format!("cannot set up the Git sync: {}", chain(&it))))?;
     let own = directory.display().to_string();
     for note in &mut outcome.notes {
         *note = note.replace(&own, DIRECTORY);
     }
     Ok(Created {
+        id: uuid::Uuid::new_v4().to_string(),
+        cluster: name,
+        sync,
         archive,
         notes: outcome.notes,
         deploy_key: outcome.deploy_key.map(|it| it.public_key),
@@ -151,6 +221,48 @@ fn pack(directory: &Path) -> std::io::Result<Vec<u8>> {
     archive.into_inner()
 }
 
+fn unwritable(error: impl std::fmt::Display) -> Error {
+    refused(&format!("cannot write the repository: {error}"))
+}
+
 fn refused(why: &str) -> Error {
     Error::Refused(why.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_complete_repository_that_the_user_has_seen_and_confirmed_is_pushed() {
+        for (note, erased, form, is_pushed) in [
+            ("created", None, "repository=1", true),
+            ("created", None, "repository=2", false),
+            ("TO DO: lock", None, "repository=1", false),
+            (
+                "created",
+                Some("/dev/sda"),
+                "repository=1&confirm=hom",
+                false,
+            ),
+            (
+                "created",
+                Some("/dev/sda"),
+                "repository=1&confirm=home",
+                true,
+            ),
+        ] {
+            let created = Created {
+                id: "1".to_owned(),
+                cluster: "home".to_owned(),
+                sync: GitSync::new(DEFAULT_NAME, GitSyncSpec::new("a@b:c")),
+                archive: vec![],
+                notes: vec![note.to_owned()],
+                deploy_key: None,
+                erased: Vec::from_iter(erased.map(str::to_owned)),
+            };
+            let checked = created.check_push(&Draft::parse(form));
+            assert_eq!(checked.is_ok(), is_pushed, "{note} {form}");
+        }
+    }
 }

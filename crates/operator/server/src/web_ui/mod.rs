@@ -4,7 +4,7 @@
 //! - [`route`]: maps a path to one of the [`views`], which are built from [`layout`] and [`components`]
 //! - [`revisions`], [`repository`]: what commits contain; [`host`]: a machine's journal and generations
 //! - [`live`]: server-sent events; [`actions`], [`accept`]: form handlers; [`draft`]: their fields; [`error`]: error pages
-//! - [`creation`]: the first repository
+//! - [`creation`]: the first repository; [`removal`]: the removal of a machine; [`push`]: their writes to Git
 
 mod accept;
 mod actions;
@@ -16,6 +16,8 @@ mod host;
 mod layout;
 mod live;
 mod login;
+mod push;
+mod removal;
 mod repository;
 mod revisions;
 mod route;

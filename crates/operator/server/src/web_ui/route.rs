@@ -27,7 +27,7 @@ use super::repository::Repository;
 use super::session::Session;
 use super::state::WebUi;
 use super::views::{Observation, Reports};
-use super::{actions, creation, revisions};
+use super::{actions, creation, removal, revisions};
 
 /// When a live view is rendered again.
 pub(super) enum Refresh {
@@ -228,10 +228,9 @@ async fn machine(
             Some(reports.build_log(entry, secret.as_ref().and_then(log::read_build)))
         }
         ["reboot"] => Some(reports.confirm_reboot(entry)),
-        ["remove"] => Some(reports.confirm_removal(
-            entry,
-            &actions::plan_removal(ui, session, namespace, name).await,
-        )),
+        ["remove"] => {
+            Some(reports.confirm_removal(entry, &removal::plan(ui, session, namespace, name).await))
+        }
         _ => None,
     })
 }

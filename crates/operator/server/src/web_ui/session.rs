@@ -21,6 +21,7 @@ use crate::login::{Kind, Role};
 const COOKIE_NAME: &str = "__Host-nico";
 
 /// The session of a logged-in user.
+#[derive(Clone)]
 pub(super) struct Session {
     pub(super) token: String,
     role: Role,

@@ -2,17 +2,20 @@
 
 use kube::ResourceExt;
 use maud::{Markup, html};
+use nico_api::git_sync::managed_by;
 use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult};
 use nico_clusters::plan::rollback::{self, Proposal};
 use nico_clusters::report::inventory::Entry;
-use nico_enrolment::{Error, Removal, edits};
+use nico_enrolment::{Error, edits};
 use nico_terminal::tree::Tone;
 
 use super::super::components::{Text, hash, notice, path};
 use super::super::error::explain;
 use super::super::layout::{Section, View};
-use super::Reports;
+use super::super::push::TOKEN;
+use super::super::removal::{Commit, Plan};
 use super::cluster::Cluster;
+use super::{Reports, diff};
 use crate::kubeconfigs::{Issued, State};
 use crate::login::Role;
 use crate::sessions::Active;
@@ -47,9 +50,7 @@ impl Reports<'_> {
             Ok(consequences) => {
                 let fields = html! {
                     div.prose { (consequences) }
-                    label { span { "Type " b { (Text(name)) } " to confirm" }
-                        input name="confirm" value=(Text(self.draft.field("confirm"))) required autofocus autocomplete="off" autocapitalize="none";
-                    }
+                    (self.confirmation(name, true))
                     div.actions { button.danger name="action" value=(action) { (verb) " " (Text(name)) } a.button href=(path) { "Cancel" } }
                 };
                 html! { section.card.question { (self.session.form(path, &fields)) } }
@@ -59,6 +60,13 @@ impl Reports<'_> {
             section: Some(section),
             ..View::new(&format!("{verb} {name}?"), body)
         }
+    }
+
+    /// Renders the input for the name of the object.
+    pub(super) fn confirmation(&self, name: &str, has_focus: bool) -> Markup {
+        html! { label { span { "Type " b { (Text(name)) } " to confirm" }
+            input name="confirm" value=(Text(self.draft.field("confirm"))) required autofocus[has_focus] autocomplete="off" autocapitalize="none";
+        } }
     }
 
     fn ask_about_machine(
@@ -112,10 +120,13 @@ impl Reports<'_> {
     pub(in super::super) fn confirm_removal(
         &self,
         entry: &Entry,
-        removal: &Result<Removal, Error>,
+        plan: &Result<Plan, Error>,
     ) -> View {
-        let describe = |removal: &Removal| {
+        let describe = |plan: &Plan| {
+            let removal = &plan.removal;
             html! {
+                // The page scrolls to the input, so the consequences follow the diff.
+                @if let Some(commit) = &plan.commit { (describe_commit(commit)) }
                 @if let Some(cluster) = &removal.cluster {
                     @if cluster.spec.adopted {
                         p { "NICO stops managing the machine, and deletes the Machine. The host is not changed, and stays a member of the adopted cluster " b { (Text(&cluster.name_any())) } "." }
@@ -124,14 +135,15 @@ impl Reports<'_> {
                     }
                     @if cluster.is_paused() { p { "This waits until the cluster is resumed." } }
                     @if removal.machine.is_in_maintenance() { p { "This waits until its maintenance ends." } }
-                    (hidden("cluster", &cluster.name_any()))
                 } @else { p { "The Machine is deleted. The host is not changed, and still accepts NICO's SSH key." } }
-                @if let Some(tool) = edits::applied_by(&removal.machine) {
+                @if let Some(tool) = edits::applied_by(&removal.machine).filter(|_| managed_by(&removal.machine.metadata).is_none()) {
                     p { "It was applied from a manifest by " (Text(&tool)) ". Remove it there too, or it will be created again." }
                 }
+                @if let Some(commit) = &plan.commit { (write_access(&commit.sync.spec.git_repo)) }
+                @for (name, value) in plan.premises() { (hidden(name, &value)) }
             }
         };
-        self.ask_about_machine(entry, "remove", "Remove", removal.as_ref().map(describe))
+        self.ask_about_machine(entry, "remove", "Remove", plan.as_ref().map(describe))
     }
 
     pub(in super::super) fn confirm_revocation(&self, kubeconfigs: &[Issued]) -> Option<View> {
@@ -201,6 +213,28 @@ impl Cluster<'_> {
     }
 }
 
-fn hidden(name: &str, value: &str) -> Markup {
+fn describe_commit(commit: &Commit) -> Markup {
+    let spec = &commit.sync.spec;
+    html! {
+        p { "The server pushes this commit to " code { (Text(&spec.reference)) } ":" }
+        div.card { (diff::render(&commit.diff)) }
+        @for cluster in &commit.rolled_back {
+            p { b { "This ends the rollback of " (Text(cluster)) ", so " (hash(commit.new.parent().as_str())) " is rolled out again." } }
+        }
+    }
+}
+
+/// Renders the input for a token, or says what a push to `url` needs instead.
+pub(super) fn write_access(url: &str) -> Markup {
+    html! {
+        @if url.starts_with("http://") || url.starts_with("https://") {
+            label { "A token with write access, unless the stored one has it. It is used once." input type="password" name=(TOKEN) autocomplete="off"; }
+        } @else if !url.starts_with("file://") {
+            p { small { "For the push, the deploy key needs write access. You can revoke that afterwards." } }
+        }
+    }
+}
+
+pub(super) fn hidden(name: &str, value: &str) -> Markup {
     html! { input type="hidden" name=(name) value=(Text(value)); }
 }

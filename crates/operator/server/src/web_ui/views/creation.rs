@@ -9,6 +9,7 @@ use super::super::creation::{Created, Creation, DIRECTORY};
 use super::super::draft::Draft;
 use super::super::layout::{Section, View};
 use super::Reports;
+use super::confirmations::{hidden, write_access};
 
 pub(super) const PATH: &str = "/ui/repository";
 
@@ -71,15 +72,32 @@ impl Reports<'_> {
             ul.notes { @for note in notes { li { (prose(note)) } } }
             @if !to_do.is_empty() { (notice(Tone::Plain, "Complete these steps and commit before you push", &html! { @for it in to_do { p { (prose(it)) } } })) }
             @if let Some(key) = &created.deploy_key {
-                p { "Add this read-only deploy key in the settings of the Git repository:" }
+                p { "Add this deploy key in the settings of the Git repository:" }
                 pre #deploy-key { (Text(key)) }
             }
             @if created.erased.is_empty() { p { "No disk will be erased." } }
             @else { (notice(Tone::Bad, "The push installs NixOS and erases all data on these disks", &html! { pre { (Text(&created.erased.join("\n"))) } })) }
-            p { "Download the repository, review " code { "hosts/" } " and " code { "manifests/" } ", and push it:" }
-            pre.command { "tar xf " (DIRECTORY) ".tar && git -C " (DIRECTORY) " push --set-upstream origin HEAD" }
         } };
-        let download = self.session.form(PATH, &button("download", "Download"));
-        html! { div #created { (card("The repository is ready", &download, &body)) } }
+        let here = html! { div.pad.question {
+            p { "The server pushes it to " code { (Text(&created.sync.spec.git_repo)) } ". Clone it from there to make changes." }
+            (self.session.form(PATH, &html! {
+                (hidden("repository", &created.id))
+                (write_access(&created.sync.spec.git_repo))
+                @if !created.erased.is_empty() { (self.confirmation(&created.cluster, false)) }
+                div { button.primary.danger[!created.erased.is_empty()] name="action" value="push" { "Push" } }
+            }))
+        } };
+        let terminal = html! { div.pad {
+            p { "Review " code { "hosts/" } " and " code { "manifests/" } " first. Read-only access is enough for the server." }
+            pre.command { "tar xf " (DIRECTORY) ".tar && git -C " (DIRECTORY) " push --set-upstream origin HEAD" }
+            (self.session.form(PATH, &button("download", "Download")))
+        } };
+        html! { div.stack #created {
+            (card("The repository is ready", &html! {}, &body))
+            div.cards {
+                @if !created.is_incomplete() { (card("Push from here", &html! {}, &here)) }
+                (card("Push from a terminal", &html! {}, &terminal))
+            }
+        } }
     }
 }

@@ -4,15 +4,10 @@ use maud::{Markup, html};
 use nico_api::kubernetes_cluster::HistoryResult;
 use nico_clusters::report::history;
 use nico_clusters::report::text::short;
-use nico_terminal::text::abridge;
 
 use super::super::components::{Text, card, empty, encode, hash, state, table};
 use super::super::layout::View;
 use super::cluster::Cluster;
-
-/// Maximum size in bytes of a rendered diff, and of one of its lines.
-const MAX_DIFF_BYTES: usize = 100_000;
-const MAX_LINE_BYTES: usize = 400;
 
 impl Cluster<'_> {
     pub(in super::super) fn history(&self) -> View {
@@ -83,34 +78,8 @@ impl Cluster<'_> {
         }
     }
 
-    /// Renders the output of `git diff`.
     pub(in super::super) fn diff(&self, diff: &str) -> View {
-        let (mut lines, mut is_header) = (html! {}, false);
-        for line in diff.lines() {
-            if lines.0.len() > MAX_DIFF_BYTES {
-                lines.0.push_str(
-                    &html! { span.file { "The rest is too long to show. Use git diff." } }.0,
-                );
-                break;
-            }
-            let file = line.strip_prefix("diff --git ");
-            is_header = file.is_some() || (is_header && !line.starts_with("@@"));
-            let text = abridge(line.to_owned(), MAX_LINE_BYTES);
-            let is_noise = is_header
-                && ["index ", "--- ", "+++ "]
-                    .iter()
-                    .any(|it| line.starts_with(it));
-            let markup = html! {
-                @if file.is_some() { span.file { (Text(text.rsplit(" b/").next().unwrap_or_default())) } }
-                @else if is_noise {}
-                @else if is_header || line.starts_with("@@") { span.hunk { (Text(&text)) } }
-                @else if line.starts_with('+') { ins { (Text(&text)) } }
-                @else if line.starts_with('-') { del { (Text(&text)) } }
-                @else { span { (Text(&text)) } }
-            };
-            lines.0.push_str(&markup.0);
-        }
-        let body = html! { @if diff.is_empty() { (empty("Both commits have the same files.")) } @else { pre.diff { (lines) } } };
+        let body = html! { @if diff.is_empty() { (empty("Both commits have the same files.")) } @else { (super::diff::render(diff)) } };
         self.view("/history", &card("Changed files", &self.picker(), &body))
     }
 }

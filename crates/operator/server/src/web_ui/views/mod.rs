@@ -7,6 +7,7 @@ mod backups;
 mod cluster;
 mod confirmations;
 mod creation;
+mod diff;
 mod events;
 mod hardware;
 mod history;

@@ -46,7 +46,7 @@ impl Reports<'_> {
     pub(super) fn next_step_of_setup(&self) -> Markup {
         let command = |title: &str, text: &str, command: &str| {
             let here = html! { @if self.session.is_admin() && is_possible(self.snapshot) {
-                a.button href=(PATH) { @if self.status.syncs.is_empty() { "Create it here instead" } @else { "Download or start again" } }
+                a.button href=(PATH) { @if self.status.syncs.is_empty() { "Create it here instead" } @else { "Push it from here instead" } }
             } };
             html! { (card(title, &here, &html! { div.pad { p { (text) } pre.command { (command) } } })) (self.disks()) }
         };

@@ -1,14 +1,18 @@
-//! Inserts values into the text of a cluster manifest, so that its comments and layout stay as they are. No I/O.
+//! Edits the text of a manifest, so that its comments and layout stay as they are. No I/O.
 //!
-//! Each function proposes insertions for the usual layouts, and returns the first one after which the file parses to
+//! Each function proposes edits for the usual layouts, and returns the first one after which the file parses to
 //! exactly the intended objects. For any other layout it returns `None`.
+
+mod removal;
 
 use nico_api::kubernetes_cluster::Endpoint;
 use nico_yaml::Node;
 use serde_json::{Value, json};
 
+pub(crate) use removal::remove_machine;
+
 /// Adds `machine` to `spec.<plane>.machines` of a cluster, and adds the plane if the cluster has none.
-pub(super) fn add_member(text: &str, cluster: &str, plane: &str, machine: &str) -> Option<String> {
+pub(crate) fn add_member(text: &str, cluster: &str, plane: &str, machine: &str) -> Option<String> {
     let (spec, lines) = (spec(text, cluster)?, Lines::new(text));
     let list = spec.get(plane).and_then(|it| it.get("machines"));
     // A name such as `no` or `12` needs quotes, and so does any name in JSON.
@@ -26,7 +30,7 @@ pub(super) fn add_member(text: &str, cluster: &str, plane: &str, machine: &str) 
 }
 
 /// Adds `spec.credentialsRef` to a cluster, below its `gitRepo`.
-pub(super) fn add_credentials(text: &str, cluster: &str, secret: &str) -> Option<String> {
+pub(crate) fn add_credentials(text: &str, cluster: &str, secret: &str) -> Option<String> {
     let (spec, lines) = (spec(text, cluster)?, Lines::new(text));
     let line = line_of(spec.get("gitRepo")?)?;
     let indent = lines.indent(line);
@@ -37,7 +41,7 @@ pub(super) fn add_credentials(text: &str, cluster: &str, secret: &str) -> Option
 }
 
 /// Adds `spec.controlPlaneEndpoint` to a cluster.
-pub(super) fn add_endpoint(text: &str, cluster: &str, endpoint: &Endpoint) -> Option<String> {
+pub(crate) fn add_endpoint(text: &str, cluster: &str, endpoint: &Endpoint) -> Option<String> {
     let (spec, lines) = (spec(text, cluster)?, Lines::new(text));
     let mut rest = format!("port: {}", endpoint.port);
     if endpoint.virtual_ip {
@@ -72,15 +76,16 @@ fn first_correct(
     proposals: impl IntoIterator<Item = String>,
     change: impl FnOnce(&mut Value),
 ) -> Option<String> {
-    let objects = |text: &str| {
-        let manifests = nico_yaml::read_manifests(text.as_bytes(), "").ok()?;
-        Some(Vec::from_iter(manifests.into_iter().map(|it| it.object)))
-    };
     let mut intended = objects(text)?;
     let is_cluster =
         |it: &&mut Value| it["kind"] == "KubernetesCluster" && it["metadata"]["name"] == cluster;
     change(intended.iter_mut().find(is_cluster)?.get_mut("spec")?);
     (proposals.into_iter()).find(|it| objects(it).as_ref() == Some(&intended))
+}
+
+fn objects(text: &str) -> Option<Vec<Value>> {
+    let manifests = nico_yaml::read_manifests(text.as_bytes(), "").ok()?;
+    Some(Vec::from_iter(manifests.into_iter().map(|it| it.object)))
 }
 
 /// Returns the index of the line on which a value starts.
@@ -159,7 +164,7 @@ impl<'a> Lines<'a> {
 }
 
 /// Appends the lines of `new` to a text, with the line breaks that the text uses.
-pub(super) fn append(text: &str, new: &str) -> String {
+pub(crate) fn append(text: &str, new: &str) -> String {
     let line_break = if text.contains("\r\n") { "\r\n" } else { "\n" };
     let mut text = text.to_owned();
     if !text.is_empty() && !text.ends_with('\n') {
