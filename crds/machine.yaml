@@ -241,6 +241,28 @@ spec:
                 description: Name of the NixosConfiguration that is applied to the machine.
                 nullable: true
                 type: string
+              certificate:
+                description: |-
+                  The certificate of Kubernetes on the host that expires first, apart from those of the CAs. It is
+                  read together with the facts, and only while a cluster has claimed the Machine.
+                nullable: true
+                properties:
+                  file:
+                    description: Path of the file.
+                    type: string
+                  notAfter:
+                    description: Time at which the certificate expires.
+                    format: date-time
+                    type: string
+                  notBefore:
+                    description: Time at which the certificate became valid.
+                    format: date-time
+                    type: string
+                required:
+                - file
+                - notAfter
+                - notBefore
+                type: object
               conditions:
                 description: >-
                   Conditions `Reachable`, `HardwareInspected`, `Ready`, `NeedsCleanup` and

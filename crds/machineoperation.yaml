@@ -92,6 +92,11 @@ spec:
                 required:
                 - name
                 type: object
+              renewCertificates:
+                description: |-
+                  For `RestartKubernetes`: whether kubeadm first renews the certificates of a control plane node.
+                  The other distributions do that by themselves when they start.
+                type: boolean
               type:
                 description: |-
                   Type of the operation. If the Machine belongs to a cluster, every type but `Join` waits until

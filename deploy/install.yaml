@@ -825,6 +825,21 @@ spec:
                 description: Strategy for rolling out changes to the nodes.
                 nullable: true
                 properties:
+                  before:
+                    description: Deadlines before which nodes are restarted.
+                    nullable: true
+                    properties:
+                      certificatesExpiryDays:
+                        description: |-
+                          Number of days before its certificates expire at which a node is restarted to renew them, but
+                          not before the last third of their lifetime. Defaults to 30. The value 0 turns renewal off.
+                        format: uint16
+                        maximum: 89.0
+                        minimum: 0.0
+                        type: integer
+                    required:
+                    - certificatesExpiryDays
+                    type: object
                   drain:
                     default:
                       enabled: true
@@ -1006,11 +1021,30 @@ spec:
                   - reason
                   type: object
                 type: array
+              certificate:
+                description: The certificate of a node that expires first, apart from those of the CAs.
+                nullable: true
+                properties:
+                  file:
+                    description: Path of the certificate on the host.
+                    type: string
+                  machine:
+                    description: The Machine that has the certificate.
+                    type: string
+                  notAfter:
+                    description: Time at which the certificate expires.
+                    format: date-time
+                    type: string
+                required:
+                - file
+                - machine
+                - notAfter
+                type: object
               conditions:
                 description: |-
                   Conditions `Ready`, `MachinesSelected`, `SourceResolved`, `ControlPlaneReady`,
                   `DataPlaneReady`, `KubeconfigAvailable`, `NodesHealthy`, `EtcdHealthy`, `RollingOut`,
-                  `Paused`, and `BackedUp` if the spec has `backup`.
+                  `Paused`, `CertificatesValid` once a certificate is known, and `BackedUp` if the spec has `backup`.
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API
@@ -1293,6 +1327,62 @@ spec:
                 - Deleting
                 nullable: true
                 type: string
+              restart:
+                description: The restart that `nico restart` has requested last. Absent if it was canceled.
+                nullable: true
+                properties:
+                  failure:
+                    description: The failure at which the restart has stopped.
+                    nullable: true
+                    properties:
+                      machine:
+                        description: The Machine whose restart has failed.
+                        type: string
+                      message:
+                        description: The cause.
+                        type: string
+                    required:
+                    - machine
+                    - message
+                    type: object
+                  pending:
+                    description: Machines whose restart is not complete.
+                    items:
+                      type: string
+                    type: array
+                  request:
+                    description: The request that this status describes.
+                    properties:
+                      reboot:
+                        description: Whether the hosts are rebooted. Otherwise only Kubernetes is restarted.
+                        type: boolean
+                      requestedAt:
+                        description: Time of the request, which identifies the restart.
+                        type: string
+                      retries:
+                        default: 0
+                        description: Number of times that the restart was continued after a failure.
+                        format: uint32
+                        minimum: 0.0
+                        type: integer
+                      uid:
+                        description: >-
+                          UID of the cluster. A copy of the cluster, for example from a backup, ignores
+                          the request.
+                        type: string
+                    required:
+                    - requestedAt
+                    - uid
+                    type: object
+                  total:
+                    description: Number of nodes that the cluster had when the restart began.
+                    format: uint32
+                    minimum: 0.0
+                    type: integer
+                required:
+                - request
+                - total
+                type: object
               restore:
                 description: The restore of etcd that is running.
                 nullable: true
@@ -1670,6 +1760,28 @@ spec:
                 description: Name of the NixosConfiguration that is applied to the machine.
                 nullable: true
                 type: string
+              certificate:
+                description: |-
+                  The certificate of Kubernetes on the host that expires first, apart from those of the CAs. It is
+                  read together with the facts, and only while a cluster has claimed the Machine.
+                nullable: true
+                properties:
+                  file:
+                    description: Path of the file.
+                    type: string
+                  notAfter:
+                    description: Time at which the certificate expires.
+                    format: date-time
+                    type: string
+                  notBefore:
+                    description: Time at which the certificate became valid.
+                    format: date-time
+                    type: string
+                required:
+                - file
+                - notAfter
+                - notBefore
+                type: object
               conditions:
                 description: >-
                   Conditions `Reachable`, `HardwareInspected`, `Ready`, `NeedsCleanup` and
@@ -1873,6 +1985,11 @@ spec:
                 required:
                 - name
                 type: object
+              renewCertificates:
+                description: |-
+                  For `RestartKubernetes`: whether kubeadm first renews the certificates of a control plane node.
+                  The other distributions do that by themselves when they start.
+                type: boolean
               type:
                 description: |-
                   Type of the operation. If the Machine belongs to a cluster, every type but `Join` waits until

@@ -49,6 +49,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The etcd backups of {{ $labels.namespace }}/{{ $labels.cluster }} fail or are overdue. See `nico etcd backups`."
+      - alert: NicoCertificateExpiring
+        expr: max by (namespace, cluster) (nico_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
+        for: 1h
+        labels: {severity: critical}
+        annotations:
+          summary: "A certificate of {{ $labels.namespace }}/{{ $labels.cluster }} expires within 14 days. See `nico status`."
       - alert: NicoKubeconfigExpiring
         expr: max by (namespace, cluster) (nico_kubeconfig_expiry_timestamp_seconds) - time() < 14 * 86400
         for: 1h

@@ -123,6 +123,8 @@ enum Command {
     Reconcile(clusters::reconcile::Arguments),
     History(clusters::history::Arguments),
     Rollback(clusters::rollback::Arguments),
+    Restart(clusters::restart::Arguments),
+    RotateToken(clusters::rotate_token::Arguments),
     Etcd(Box<etcd::Arguments>),
     Delete(clusters::delete::Arguments),
     Adopt(Box<clusters::adopt::Arguments>),
@@ -231,6 +233,10 @@ pub fn nico() -> ExitCode {
         Command::Reconcile(arguments) => block_on(clusters::reconcile::run(arguments)).map(done),
         Command::History(arguments) => block_on(clusters::history::run(arguments)).map(done),
         Command::Rollback(arguments) => block_on(clusters::rollback::run(arguments)).map(done),
+        Command::Restart(arguments) => block_on(clusters::restart::run(arguments)).map(done),
+        Command::RotateToken(arguments) => {
+            block_on(clusters::rotate_token::run(arguments)).map(done)
+        }
         Command::Etcd(arguments) => block_on(etcd::run(*arguments)).map(done),
         Command::Delete(arguments) => block_on(clusters::delete::run(arguments)).map(done),
         Command::Adopt(arguments) => block_on(clusters::adopt::run(*arguments)).map(done),

@@ -161,16 +161,20 @@ async fn the_token_is_rotated(lab: &Lab) -> Result<()> {
     let invocation = |node| on_host(lab, node, "systemctl show --property=InvocationID k3s");
     condition(&lab.clusters(), "home", ROLLING_OUT, "False").await?;
     let before = [invocation(NODES[0])?, invocation(NODES[1])?];
-    on_host(lab, NODES[0], "ln -s /nix/store/*-k3s-*/bin/k3s /root/k3s")?;
+    let token = |key| {
+        run(
+            lab,
+            &format!("kubectl get secret home-join-token -o 'jsonpath={{.data.{key}}}'"),
+        )
+    };
+    let old = token("token")?;
     let steps = Vec::from_iter(
         manual::marked("rotate the join token")
             .iter()
             .flat_map(Code::typed),
     );
-    run(
-        lab,
-        &steps.join("\n").replace("k3s token", "/root/k3s token"),
-    )?;
+    run(lab, &format!("{} --yes", steps.concat()))?;
+    ensure!(token("token")? != old && token("previous-token")? == old);
     for (node, before) in NODES.into_iter().zip(before) {
         eventually(&format!("k3s restarts on {node}"), async || {
             Ok((invocation(node)? != before).then_some(()))

@@ -14,6 +14,7 @@ tests:
       - {series: 'nico_rollout_nodes{state="updated"}', values: 0+1x120}
       - {series: 'nio_machines_total', values: 5x120}
       - {series: 'nio_machines_discoverable', values: 4x5 5x115}
+      - {series: 'nico_certificate_expiry_timestamp_seconds', values: 31536000x120}
       - {series: 'nico_kubeconfig_expiry_timestamp_seconds', values: 31536000x120}
       - {series: 'nico_etcd_backup_failing', values: 1x10 0x110}
     promql_expr_test:
@@ -32,6 +33,7 @@ tests:
       - {series: 'nico_rollout_nodes{state="updated"}', values: 4x120}
       - {series: 'nio_machines_total', values: 5x120}
       - {series: 'nio_machines_discoverable', values: 4x120}
+      - {series: 'nico_certificate_expiry_timestamp_seconds', values: 604800x120}
       - {series: 'nico_kubeconfig_expiry_timestamp_seconds', values: 604800x120}
       - {series: 'nico_etcd_backup_failing', values: 1x120}
     promql_expr_test:
@@ -44,5 +46,6 @@ tests:
           - {labels: '{alertname="NicoWorkersNotReady"}', value: 1}
           - {labels: '{alertname="NicoRolloutStalled"}', value: 1}
           - {labels: '{alertname="NicoMachinesUnreachable"}', value: 1}
+          - {labels: '{alertname="NicoCertificateExpiring"}', value: 1}
           - {labels: '{alertname="NicoKubeconfigExpiring"}', value: 1}
           - {labels: '{alertname="NicoBackupFailing"}', value: 1}

@@ -252,7 +252,7 @@ async fn form(lab: &Lab, node_ready_timeout: &str) -> Result<ApiClient> {
     clients::speed_up_service_client(lab).await?;
     let rollout = json!({"minHealthyTime": "10s", "nodeReadyTimeout": node_ready_timeout});
     cluster::patch(lab, &json!({"spec": {"rollout": rollout}})).await?;
-    ApiClient::start(lab).await
+    Ok(ApiClient::start(lab))
 }
 
 async fn counts(lab: &Lab, api: &ApiClient) -> Result<[Count; 2]> {

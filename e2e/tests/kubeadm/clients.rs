@@ -23,26 +23,29 @@ pub struct Count {
     pub last_error: String,
 }
 
-/// A client of the API at the virtual IP. Each request has its own connection, and is not retried.
+/// A client of the API at the virtual IP. Each request reads the kubeconfig, has its own connection, and is not retried.
 pub struct ApiClient {
     count: Arc<Mutex<Count>>,
     _task: AbortOnDropHandle<()>,
 }
 
 impl ApiClient {
-    pub async fn start(lab: &Lab) -> Result<Self> {
-        let kubeconfig = Kubeconfig::read_from(lab.kubectl.directory().join("home.kubeconfig"))?;
-        let config =
-            Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await?;
+    pub fn start(lab: &Lab) -> Self {
+        let file = lab.kubectl.directory().join("home.kubeconfig");
         let count = Arc::new(Mutex::new(Count::default()));
         let shared = count.clone();
         let task = tokio::spawn(async move {
             let mut ticks = tokio::time::interval(Duration::from_millis(50));
             loop {
                 ticks.tick().await;
-                let (config, count) = (config.clone(), shared.clone());
+                let (file, count) = (file.clone(), shared.clone());
                 tokio::spawn(async move {
-                    let request = async { Client::try_from(config)?.apiserver_version().await };
+                    let request = async {
+                        let (kubeconfig, options) =
+                            (Kubeconfig::read_from(file)?, KubeConfigOptions::default());
+                        let config = Config::from_custom_kubeconfig(kubeconfig, &options).await?;
+                        anyhow::Ok(Client::try_from(config)?.apiserver_version().await?)
+                    };
                     let response =
                         async { anyhow::Ok(tokio::time::timeout(TIMEOUT, request).await??) }.await;
                     let mut count = count.lock().unwrap_or_else(PoisonError::into_inner);
@@ -54,10 +57,10 @@ impl ApiClient {
                 });
             }
         });
-        Ok(Self {
+        Self {
             count,
             _task: AbortOnDropHandle::new(task),
-        })
+        }
     }
 
     pub fn count(&self) -> Count {

@@ -154,6 +154,18 @@ pub async fn kubectl(lab: &Lab, arguments: &[&str]) -> Result<String> {
         .await
 }
 
+/// The output of a `nico` command that succeeds, without wrapped lines.
+pub async fn nico(lab: &Lab, arguments: &[&str]) -> Result<String> {
+    let mut command = tokio::process::Command::new(nico_binary()?);
+    command
+        .args(arguments)
+        .arg("--kubeconfig")
+        .arg(lab.stack.kubeconfig());
+    let output = command.env("COLUMNS", "2000").output().await?;
+    ensure!(output.status.success(), "nico {arguments:?}: {output:?}");
+    Ok(String::from_utf8(output.stdout)?)
+}
+
 /// The output of a shell command that succeeds on a host.
 pub fn run_on(lab: &Lab, host: &str, command: &str) -> Result<String> {
     let sandbox = lab.stack.sandbox();

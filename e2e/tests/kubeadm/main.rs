@@ -6,4 +6,5 @@ mod cluster;
 mod credentials;
 mod lifecycle;
 mod rbac;
+mod upkeep;
 mod virtual_ip;

@@ -1,5 +1,4 @@
-//! The commands for a cluster's lifecycle: `pause`, `resume`, `reconcile`, `history`, `rollback`, `delete`, `adopt`
-//! and `release`.
+//! The commands for a cluster's lifecycle, from `pause` to `delete`.
 
 pub(crate) mod adopt;
 pub(crate) mod delete;
@@ -7,7 +6,9 @@ pub(crate) mod history;
 pub(crate) mod pause;
 pub(crate) mod reconcile;
 pub(crate) mod release;
+pub(crate) mod restart;
 pub(crate) mod rollback;
+pub(crate) mod rotate_token;
 
 use std::str::FromStr;
 use std::time::Duration;

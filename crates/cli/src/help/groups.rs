@@ -37,6 +37,8 @@ pub(crate) const LISTED: &[Group] = &[
             "reconcile",
             "history",
             "rollback",
+            "restart",
+            "rotate-token",
             "etcd",
             "delete",
             "adopt",

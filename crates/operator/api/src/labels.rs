@@ -119,6 +119,10 @@ pub const MAINTENANCE: &str = "nio.homystack.com/maintenance";
 /// operator removes it when the cluster's `ref` resolves to another commit.
 pub const ROLLBACK: &str = "nico.homystack.com/rollback";
 
+/// Annotation on a KubernetesCluster: the restart that `nico restart` requested, as JSON. On a MachineOperation that
+/// a cluster has created: the restart to which it belongs.
+pub const RESTART: &str = "nico.homystack.com/restart";
+
 /// Annotation with the value `true` on a NixosConfiguration that is being deleted: completes the
 /// deletion without changing the host.
 pub const FORCE_REMOVE: &str = "nio.homystack.com/force-remove";

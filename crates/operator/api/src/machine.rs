@@ -195,6 +195,10 @@ pub struct MachineStatus {
     /// Time at which the facts were last gathered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_hardware_scan_time: Option<Time>,
+    /// The certificate of Kubernetes on the host that expires first, apart from those of the CAs. It is
+    /// read together with the facts, and only while a cluster has claimed the Machine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub certificate: Option<Certificate>,
     /// Report from `nixos-facter`, if it is installed on the machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "crate::schema::free_form")]
@@ -206,6 +210,18 @@ pub struct MachineStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "crate::schema::conditions")]
     pub conditions: Vec<Condition>,
+}
+
+/// A certificate on a host.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Certificate {
+    /// Path of the file.
+    pub file: String,
+    /// Time at which the certificate became valid.
+    pub not_before: Time,
+    /// Time at which the certificate expires.
+    pub not_after: Time,
 }
 
 /// The condition types of a Machine.

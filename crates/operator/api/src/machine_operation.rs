@@ -80,6 +80,10 @@ pub struct MachineOperationSpec {
     /// For `Join`: where the credentials come from, and the role for which they are valid.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub join: Option<Join>,
+    /// For `RestartKubernetes`: whether kubeadm first renews the certificates of a control plane node.
+    /// The other distributions do that by themselves when they start.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub renew_certificates: bool,
 }
 
 /// How a machine joins its cluster.

@@ -198,6 +198,13 @@ pub enum Action {
         /// The operation.
         operation: Box<MachineOperation>,
     },
+    /// Creates an approved MachineOperation that restarts Kubernetes on a machine, or reboots it.
+    RequestRestart {
+        /// The machine.
+        machine: MachineName,
+        /// The operation.
+        operation: Box<MachineOperation>,
+    },
     /// Allows a MachineOperation to start.
     ApproveOperation {
         /// The machine.

@@ -18,6 +18,7 @@
 //! - [`renewal`]: replaces the published kubeconfig
 //! - [`rollout`]: the next steps of a rollout; [`annotations`]: the annotations that store a rollout's
 //!   progress; [`attempt`]: the hash that identifies a rollout; [`durations`]: how long an update took
+//! - [`restart`]: the machines that need a restart; `certificates`: those whose certificates are due
 //! - [`rollback`]: the pin to an earlier commit
 //! - `backups`: when etcd is backed up; `restore`: the cluster's part in a restore
 //! - [`deletion`]: the deletion of a cluster; `recreation`: configurations that someone else has deleted
@@ -33,6 +34,7 @@ mod assessment;
 pub mod attempt;
 mod backups;
 pub mod baseline;
+mod certificates;
 pub mod cluster_init;
 pub mod configuration;
 pub mod deletion;
@@ -63,6 +65,7 @@ pub mod readiness;
 mod recreation;
 pub mod renewal;
 mod requeue;
+pub mod restart;
 mod restore;
 mod revision;
 pub mod rollback;
@@ -86,6 +89,7 @@ use crate::observed::Observed;
 
 use inventory::Inventory;
 use requeue::requeue_after;
+use rollout::Move;
 
 pub use assessment::{Assessment, assess};
 pub use requeue::Intervals;
@@ -97,7 +101,7 @@ pub struct Plan {
     pub actions: Vec<Action>,
     /// The current status, before the actions are executed.
     pub status: KubernetesClusterStatus,
-    /// The serving machines that this plan activates. The controller reads their components, which become the
+    /// The serving machines that this plan activates or restarts. The controller reads their components, which become the
     /// baseline of the health check, and plans again.
     pub to_examine: Vec<MachineName>,
     /// The delay until the next reconcile, unless a watch event triggers one earlier.
@@ -125,6 +129,7 @@ impl Plan {
             | Action::DeleteNode { machine, .. }
             | Action::DeleteConfiguration { machine, .. }
             | Action::ApproveOperation { machine, .. }
+            | Action::RequestRestart { machine, .. }
             | Action::RecordOperationHealth { machine, .. } => is_inspected(machine.as_str()),
             // Workers are exempt, or each of their joins would inspect all the others that wait.
             Action::RequestJoin { machine, .. } => observed.inspections.contains_key(machine),
@@ -167,7 +172,7 @@ pub fn plan(observed: &Observed, intervals: &Intervals, now: Timestamp) -> Plan 
 fn to_examine(assessment: &Assessment) -> Vec<MachineName> {
     let is_activated = |name: &MachineName| {
         assessment.rollout.moves.iter().any(|(machine, step)| {
-            matches!(step, rollout::Move::Activate(check, _) if machine == name && !check.has_passed())
+            machine == name && matches!(step, Move::Activate(check, _) | Move::Restart(_, check, _) if !check.has_passed())
         })
     };
     let members = assessment.members.iter();

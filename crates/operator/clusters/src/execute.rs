@@ -178,9 +178,9 @@ impl<'a> Executor<'a> {
                 let secrets: Api<Secret> = Api::namespaced(self.workload_cluster()?, "kube-system");
                 delete(&secrets, name, uid).await
             }
-            Action::RemoveEtcdMember { operation, .. } | Action::RequestJoin { operation, .. } => {
-                self.create_if_absent(&**operation).await
-            }
+            Action::RemoveEtcdMember { operation, .. }
+            | Action::RequestJoin { operation, .. }
+            | Action::RequestRestart { operation, .. } => self.create_if_absent(&**operation).await,
             Action::DeleteEtcdObject { name, uid } => {
                 k0s::delete_objects(&self.workload_cluster()?, name, uid)
                     .await

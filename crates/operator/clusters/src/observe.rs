@@ -294,7 +294,7 @@ impl Observer {
             return Workload::NotQueried;
         };
         let version = secret.resource_version().unwrap_or_default();
-        let detail = match queries::is_rollout_in_progress(observed) {
+        let detail = match queries::is_rollout_in_progress(observed, now) {
             true => Detail::Rollout,
             false => Detail::Nodes,
         };

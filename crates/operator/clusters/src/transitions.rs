@@ -94,6 +94,10 @@ pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus
         }
         None => {}
     }
+    if let Some(expiring) = became(kind::CERTIFICATES_VALID, "False") {
+        events.push(warning("CertificatesExpiring", expiring.message.clone()));
+    }
+    events.extend(end_of_restart(before, after));
     if let Some(ready) = became(kind::CONTROL_PLANE_READY, "True") {
         events.push(normal("ControlPlaneReady", ready.message.clone()));
     }
@@ -101,6 +105,27 @@ pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus
         events.push(normal("ClusterReady", ready.message.clone()));
     }
     events
+}
+
+fn end_of_restart(
+    before: &KubernetesClusterStatus,
+    after: &KubernetesClusterStatus,
+) -> Option<Event> {
+    let (before, after) = (before.restart.as_ref()?, after.restart.as_ref()?);
+    match &after.failure {
+        Some(failure) => (before.failure.is_none()).then(|| {
+            warning(
+                "RestartFailed",
+                format!("{}: {}", failure.machine, failure.message),
+            )
+        }),
+        None => (after.pending.is_empty() && !before.pending.is_empty()).then(|| {
+            normal(
+                "RestartFinished",
+                format!("{} nodes were restarted", after.total),
+            )
+        }),
+    }
 }
 
 /// Returns a Warning for each new blocker that is caused by an unhealthy cluster. Other blockers

@@ -6,8 +6,10 @@
 //! - [`script`]: the operations on a host
 //! - [`Inspection`]: the state of a host's own API server and etcd member
 //! - [`Survey`]: the same, and its progress in a restore
+//! - [`Certificate`]: the certificates that a restart renews
 //! - [`JoinCredentials`]: the secrets that a control plane creates for a machine that joins
 
+mod certificates;
 mod credentials;
 mod distribution;
 mod etcd_answers;
@@ -15,6 +17,7 @@ mod inspection;
 pub mod script;
 mod survey;
 
+pub use certificates::Certificate;
 pub use credentials::{CredentialsError, JoinCredentials, JoinRole};
 pub use distribution::Distribution;
 pub use inspection::{ApiServer, Inspection, LocalEtcd, ParseError, Service, says_needs_join};

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
+use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{Patch, PatchParams, PostParams};
 use kube::{Api, Resource, ResourceExt};
@@ -81,6 +83,27 @@ pub fn applied_by(object: &impl Editable) -> Option<String> {
     sync.or_else(|| owner_of(object, SPEC))
 }
 
+/// Like [`applied_by`], for a Secret whose data NICO may have generated, or a controller may own.
+pub(crate) fn secret_applied_by(secret: &Secret) -> Option<String> {
+    let is_applied = |it: &&ManagedFieldsEntry| {
+        it.operation.as_deref() == Some("Apply")
+            || it.manager.as_deref() == Some("kubectl-client-side-apply")
+    };
+    let mut owners = secret.owner_references().iter();
+    let owner = owners.find(|it| it.kind != KubernetesCluster::kind(&()));
+    let manager = || {
+        secret
+            .managed_fields()
+            .iter()
+            .find(is_applied)?
+            .manager
+            .clone()
+    };
+    applied_by(secret)
+        .or(owner.map(|it| format!("{} {}", it.kind, it.name)))
+        .or_else(manager)
+}
+
 /// Returns the field manager of a tool that applies manifests and owns `fields`, which is a JSON pointer into the
 /// `fieldsV1` of a `managedFields` entry.
 fn owner_of(object: &impl Editable, fields: &str) -> Option<String> {
@@ -155,6 +178,23 @@ pub async fn annotate<K: Editable>(
 ) -> Result<K, Error> {
     let patch = json!({"metadata": {"annotations": {annotation: value}}});
     merge(api, name, patch).await
+}
+
+/// Removes an annotation that [`annotate`] has set.
+///
+/// # Errors
+/// If the API request fails.
+pub async fn remove_annotation<K: Editable>(
+    api: &Api<K>,
+    name: &str,
+    annotation: &str,
+) -> Result<K, Error> {
+    merge(
+        api,
+        name,
+        json!({"metadata": {"annotations": {annotation: null}}}),
+    )
+    .await
 }
 
 async fn merge<K: Editable>(api: &Api<K>, name: &str, patch: Value) -> Result<K, Error> {

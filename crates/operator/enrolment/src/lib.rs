@@ -23,4 +23,6 @@ mod virtual_ip;
 mod yaml_edit;
 
 pub use error::Error;
-pub use fleet::{Destination, Fleet, KEY_SECRET, Removal, acceptance, lists, rotation};
+pub use fleet::{
+    Destination, Fleet, KEY_SECRET, Removal, TokenRotation, acceptance, lists, rotation,
+};

@@ -33,12 +33,13 @@ const SERVER_METADATA: [&str; 10] = [
 ];
 
 /// Labels and annotations that controllers and commands write.
-const RESERVED: [&str; 12] = [
+const RESERVED: [&str; 13] = [
     labels::ADOPTION_CONFIRMED,
     labels::CLUSTER,
     labels::CLUSTER_UID,
     labels::COPY_OF,
     labels::RECONCILE_AT,
+    labels::RESTART,
     labels::ROLE,
     labels::ROLLBACK,
     labels::SYNC,

@@ -1,6 +1,7 @@
 //! `KubernetesCluster`: a workload cluster that runs on Machines.
 
 mod history;
+mod restart;
 mod spec;
 mod status;
 
@@ -8,6 +9,7 @@ use kube::ResourceExt;
 
 use crate::labels;
 pub use history::{HistoryEntry, HistoryResult, Rollback};
+pub use restart::{Before, CertificateStatus, RestartFailure, RestartRequest, RestartStatus};
 pub use spec::{
     Drain, Endpoint, FailurePolicy, Flux, InstallMode, KubernetesCluster, KubernetesClusterSpec,
     Plane, RolloutOrder, RolloutStrategy,

@@ -7,6 +7,7 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::restart::Before;
 use super::status::KubernetesClusterStatus;
 use crate::etcd_backup::BackupPolicy;
 use crate::nixos_configuration::{Delivery, RebootPolicy};
@@ -294,6 +295,9 @@ pub struct RolloutStrategy {
     /// not rebooted.
     #[serde(default, skip_serializing_if = "is_never")]
     pub reboot: RebootPolicy,
+    /// Deadlines before which nodes are restarted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub before: Option<Before>,
 }
 
 impl Default for RolloutStrategy {
@@ -307,6 +311,7 @@ impl Default for RolloutStrategy {
             exempt_from_health_check: vec![],
             on_failure: FailurePolicy::default(),
             reboot: RebootPolicy::default(),
+            before: None,
         }
     }
 }

@@ -8,6 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::history::{HistoryEntry, Rollback};
+use super::restart::{CertificateStatus, RestartStatus};
 use super::spec::RolloutOrder;
 use crate::etcd_backup::LastBackup;
 use crate::etcd_restore::RestoreInProgress;
@@ -65,6 +66,12 @@ pub struct KubernetesClusterStatus {
     /// `ref`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollback: Option<Rollback>,
+    /// The restart that `nico restart` has requested last. Absent if it was canceled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restart: Option<RestartStatus>,
+    /// The certificate of a node that expires first, apart from those of the CAs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub certificate: Option<CertificateStatus>,
     /// The last 20 commits that were deployed, newest first. The first is the desired commit.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub history: Vec<HistoryEntry>,
@@ -89,7 +96,7 @@ pub struct KubernetesClusterStatus {
     pub restore: Option<RestoreInProgress>,
     /// Conditions `Ready`, `MachinesSelected`, `SourceResolved`, `ControlPlaneReady`,
     /// `DataPlaneReady`, `KubeconfigAvailable`, `NodesHealthy`, `EtcdHealthy`, `RollingOut`,
-    /// `Paused`, and `BackedUp` if the spec has `backup`.
+    /// `Paused`, `CertificatesValid` once a certificate is known, and `BackedUp` if the spec has `backup`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "crate::schema::conditions")]
     pub conditions: Vec<Condition>,
@@ -129,7 +136,7 @@ pub enum Change {
     /// The machine is updated to the desired revision.
     #[default]
     Update,
-    /// A MachineOperation reboots the machine or restarts Kubernetes on it.
+    /// The machine is rebooted, or Kubernetes is restarted on it.
     Reboot,
     /// The machine leaves the cluster.
     Remove,
@@ -297,6 +304,8 @@ pub mod conditions {
     /// No secret is delivered through the Nix store, and NICO's SSH key is not delivered to machines
     /// unless the spec requests it. Does not affect `Ready`.
     pub const SECRETS_PROTECTED: &str = "SecretsProtected";
+    /// No certificate of a node is at risk of expiring. Does not affect `Ready`.
+    pub const CERTIFICATES_VALID: &str = "CertificatesValid";
     /// The last backup of etcd has succeeded, and is not overdue. Does not affect `Ready`.
     pub const BACKED_UP: &str = "BackedUp";
 }

@@ -167,6 +167,14 @@ impl Action {
                 format!("join {machine} to the cluster with credentials from {through}"),
                 "it runs its system, and its host waits for credentials".to_owned(),
             ),
+            Self::RequestRestart { machine, operation } => step(
+                Some(machine),
+                match operation.spec.renew_certificates {
+                    true => format!("restart Kubernetes on {machine}, which renews its certificates"),
+                    false => format!("reboot {machine}"),
+                },
+                "it needs a restart, and has passed the disruption check".to_owned(),
+            ),
             Self::ApproveOperation { machine, name, .. } => step(
                 Some(machine),
                 format!("approve MachineOperation {name}"),

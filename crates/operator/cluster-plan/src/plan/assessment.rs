@@ -24,7 +24,7 @@ use super::topology::Topology;
 
 use super::{
     adoption, attempt, backups, cluster_init, configuration, history, installation, readiness,
-    restore, rollback, rollout, selection, topology,
+    restart, restore, rollback, rollout, selection, topology,
 };
 
 /// The planner's conclusions about a cluster that is not being deleted.
@@ -42,6 +42,8 @@ pub struct Assessment {
     pub blocked: BTreeMap<MachineName, (Installation, String)>,
     /// The result of verifying the machines of an adopted cluster.
     pub adoption: Adoption,
+    /// The machines that need a restart.
+    pub restarts: BTreeMap<MachineName, restart::Need>,
     /// The next steps of the rollout.
     pub rollout: RolloutPlan,
 }
@@ -134,6 +136,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
     };
     let started = so_far.as_ref().and_then(|it| it.started_at.as_ref());
     let awaited_backup = backups::awaited(observed, started.map_or(now, |it| it.0));
+    let restarts = restart::needs(inventory, now);
     let input = RolloutInput {
         machines: &touchable,
         excluded: &excluded,
@@ -147,6 +150,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         distribution: inventory.distribution,
         etcd: inventory.etcd.as_ref(),
         requested: &Vec::from_iter(observed.operations.iter().filter(is_requested)),
+        restarts: &restarts,
         strategy: &strategy,
         attempt: &attempt::of(&observed.cluster, target.as_ref()),
         is_resolved: desired_state.is_some(),
@@ -163,6 +167,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
     };
     Assessment {
         rollout,
+        restarts,
         selection,
         desired_state,
         members,

@@ -28,6 +28,10 @@ pub struct Operation {
     pub has_started: bool,
     /// The time at which the operation succeeded or failed.
     pub finished_at: Option<Timestamp>,
+    /// The cause, if the operation has failed.
+    pub error: Option<String>,
+    /// The ID of the cluster's restart to which the operation belongs; `None` for a user's operation.
+    pub restart: Option<String>,
     /// The evidence that the node is healthy afterwards.
     pub health_check: HealthCheck,
 }
@@ -66,6 +70,9 @@ impl Operation {
             uid: operation.uid().unwrap_or_default(),
             is_approved: operation.is_approved(),
             finished_at: status.and_then(|status| Some(status.finished_at.as_ref()?.0)),
+            error: (operation.phase() == OperationPhase::Failed)
+                .then(|| status.and_then(|it| it.message.clone()).unwrap_or_default()),
+            restart: operation.annotations().get(labels::RESTART).cloned(),
             health_check: HealthCheck::parse(operation.annotations().get(labels::HEALTH_CHECK)),
         })
     }

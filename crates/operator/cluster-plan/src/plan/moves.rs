@@ -14,7 +14,7 @@ use super::configuration::{is_same_revision, without_user_fields};
 use super::durations::Durations;
 use super::health_check::HealthCheck;
 use super::inventory::{Inventory, MachineView};
-use super::operations::{join, member_removal};
+use super::operations::{join, member_removal, restart};
 use super::progress::has_run;
 use super::rollout::{Move, Permit};
 use super::{Assessment, cluster_init, deletion};
@@ -196,6 +196,10 @@ pub(super) fn change(
             operation: Box::new(join(inventory, machine, through, *attempt)),
             machine: machine.clone(),
             through: through.clone(),
+        }),
+        Move::Restart(need, check, permit) => Some(Action::RequestRestart {
+            operation: Box::new(restart(inventory, machine, (need, check), *permit)),
+            machine: machine.clone(),
         }),
         Move::RecordFailure(failure) => existing.and_then(|existing| {
             let annotations = RolloutAnnotations {

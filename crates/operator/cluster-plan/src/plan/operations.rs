@@ -12,7 +12,9 @@ use crate::observed::Observed;
 use crate::role::Role;
 
 use super::configuration::owner;
+use super::health_check::HealthCheck;
 use super::inventory::Inventory;
+use super::restart::Need;
 use super::rollout::Permit;
 
 /// The operation with which `host` removes an etcd member.
@@ -28,10 +30,44 @@ pub(super) fn member_removal(
         },
         type_: OperationType::RemoveEtcdMember,
         etcd_member: Some(id.to_string()),
-        join: None,
+        ..MachineOperationSpec::default()
     };
     let name = naming::etcd_member_removal(&observed.name(), id);
-    let mut operation = owned_operation(observed, &name, spec);
+    approved(owned_operation(observed, &name, spec), permit)
+}
+
+/// The operation that restarts a machine.
+pub(super) fn restart(
+    inventory: &Inventory<'_>,
+    machine: &MachineName,
+    (need, check): (&Need, &HealthCheck),
+    permit: Permit,
+) -> MachineOperation {
+    let spec = MachineOperationSpec {
+        machine_ref: LocalReference {
+            name: machine.to_string(),
+        },
+        type_: if need.reboots {
+            OperationType::Reboot
+        } else {
+            OperationType::RestartKubernetes
+        },
+        renew_certificates: !need.reboots,
+        ..MachineOperationSpec::default()
+    };
+    let earlier = inventory.get(machine).operations.iter();
+    let earlier = earlier.filter(|it| it.annotations().contains_key(labels::RESTART));
+    let occasion = earlier.fold(need.id.clone(), |text, it| text + &it.name_any());
+    let name = naming::restart(&inventory.observed.name(), machine.as_str(), &occasion);
+    let mut operation = owned_operation(inventory.observed, &name, spec);
+    operation.annotations_mut().extend([
+        (labels::RESTART.to_owned(), need.id.clone()),
+        (labels::HEALTH_CHECK.to_owned(), check.to_json()),
+    ]);
+    approved(operation, permit)
+}
+
+fn approved(mut operation: MachineOperation, permit: Permit) -> MachineOperation {
     let approval = (labels::APPROVED.to_owned(), "true".to_owned());
     operation
         .annotations_mut()
@@ -52,7 +88,6 @@ pub(super) fn join(
     let spec = MachineOperationSpec {
         machine_ref: reference(machine),
         type_: OperationType::Join,
-        etcd_member: None,
         join: Some(Join {
             through: reference(through),
             role: match inventory.get(machine).claim {
@@ -60,6 +95,7 @@ pub(super) fn join(
                 Some(Role::Worker) | None => JoinRole::Worker,
             },
         }),
+        ..MachineOperationSpec::default()
     };
     let name = naming::join(&inventory.observed.name(), machine.as_str(), attempt);
     owned_operation(inventory.observed, &name, spec)

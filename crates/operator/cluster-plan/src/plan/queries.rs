@@ -24,7 +24,7 @@ use super::inventory::{Inventory, MachineView};
 use super::join::is_join;
 use super::leaving::leaving;
 use super::readiness::ConfigurationState;
-use super::{deletion, readiness, selection};
+use super::{deletion, readiness, restart, selection};
 
 pub use super::adoption::configurations_to_evaluate;
 pub use super::lost_kubeconfig::without_kubeconfig;
@@ -32,9 +32,9 @@ pub use kubeconfig::{
     KubeconfigQuery, first_kubeconfig, kubeconfig_sources, replacement_kubeconfig,
 };
 
-/// Whether an update, join, removal or disruptive operation is pending or in progress. If so, the controller
+/// Whether an update, join, removal, restart or disruptive operation is pending or in progress. If so, the controller
 /// reads Pods and etcd members from the workload cluster in addition to its Nodes.
-pub fn is_rollout_in_progress(observed: &Observed) -> bool {
+pub fn is_rollout_in_progress(observed: &Observed, now: Timestamp) -> bool {
     let changes = |configuration: &NixosConfiguration| {
         configuration.spec.hold
             || RolloutAnnotations::of(configuration) != RolloutAnnotations::default()
@@ -51,6 +51,7 @@ pub fn is_rollout_in_progress(observed: &Observed) -> bool {
         || selection.control_plane.members.iter().any(is_to_join)
         || selection.workers.members.iter().any(is_to_join)
         || !leaving(&inventory, &selection).is_empty()
+        || !restart::needs(&inventory, now).is_empty()
         || inventory
             .iter()
             .any(|(_, view)| view.operations.iter().copied().any(is_open))
@@ -169,9 +170,10 @@ impl Subject {
         let metadata = view.configuration.map(|it| &it.metadata);
         let spec = metadata.map(|it| (&it.uid, it.generation));
         let boot = node.as_ref().map(|it| (&it.uid, &it.boot_id));
+        let restarts = view.operations.iter().filter(|it| it.is_finished()).count();
         Self {
             machine: machine.clone(),
-            version: format!("{spec:?} {boot:?}"),
+            version: format!("{spec:?} {boot:?} {restarts}"),
             node,
         }
     }
@@ -196,7 +198,20 @@ pub fn machines_to_examine(observed: &Observed) -> Vec<Subject> {
             }
         })
     };
-    let examined = inventory.iter().filter(|(_, view)| is_examined(view));
+    // The blocker ends with the timeout of the check.
+    let is_restarted = |name: &MachineName, view: &MachineView<'_>| {
+        let mut blockers = observed.cluster.status.iter().flat_map(|it| &it.blockers);
+        let mut operations = view.operations.iter().copied().filter_map(Operation::of);
+        operations.any(|it| {
+            it.finished_at.is_some()
+                && it.health_check.before.is_some()
+                && !it.health_check.has_passed()
+        }) && blockers
+            .any(|it| it.machine.as_deref() == Some(name.as_str()) && it.change == Change::Reboot)
+    };
+    let examined = inventory
+        .iter()
+        .filter(|(name, view)| is_examined(view) || is_restarted(name, view));
     examined
         .map(|(name, _)| Subject::of(&inventory, name))
         .collect()

@@ -6,6 +6,7 @@ use k8s_openapi::jiff::Timestamp;
 use nico_api::kubernetes_cluster::{Change, KubernetesClusterStatus};
 use nico_api::reason::BlockerClass;
 
+use crate::action::Action;
 use crate::observed::{Observed, Workload};
 use crate::role::Role;
 
@@ -50,9 +51,20 @@ pub(super) fn requeue_after(
     );
     let is_waited_for = |blocked: &rollout::Blocked| {
         blocked.blocker.reason().class() == BlockerClass::ChangingMembership
-            || blocked.change == Change::Reboot
+            || blocked.change == Change::Reboot && blocked.blocker != rollout::Blocker::Paused
     };
-    if assessment.rollout.blocked.iter().any(is_waited_for) || observed.restore.is_some() {
+    let drains = |(_, step): &(_, rollout::Move)| {
+        matches!(
+            step,
+            rollout::Move::Act(
+                Action::DrainNode { .. } | Action::EvictPod { .. } | Action::RestoreNode { .. }
+            )
+        )
+    };
+    if assessment.rollout.blocked.iter().any(is_waited_for)
+        || assessment.rollout.moves.iter().any(drains)
+        || observed.restore.is_some()
+    {
         return intervals.starting;
     }
     if ready.is_some_and(|ready| ready.status == "True") {

@@ -33,6 +33,7 @@ pub(super) fn plan(input: &RolloutInput<'_>, restore: &EtcdRestore) -> RolloutPl
         remarks: vec![],
         state: State::Joining,
         order: None,
+        restarts: vec![],
     }
 }
 

@@ -11,7 +11,7 @@
 //! - [`input`], [`cluster`]: the state that the planner reads; [`stage`]: the stage of a machine
 //! - [`disruption`]: the single check, with its [`restart_rules`], [`join_rules`] and [`removal_rules`]
 //! - [`blocker`]: the reasons to wait
-//! - [`update`], [`joining`], [`departure`]: the changes; [`permits`]: operations, and changes that are late
+//! - [`update`], [`joining`], [`restarts`], [`departure`]: the changes; [`permits`]: operations, and changes that are late
 //! - [`join_operations`]: the joins of hosts that need credentials; [`reconfigure`]: new join targets
 //! - [`order`]: whether workers or control plane nodes are updated first; [`turns`]: the next machines
 //! - [`health`]: the health check after a change; [`failure`]: failed updates; [`blame`]: those found later
@@ -38,6 +38,7 @@ mod permits;
 mod reconfigure;
 mod removal_rules;
 mod restart_rules;
+mod restarts;
 mod stage;
 mod state;
 mod turns;
@@ -53,6 +54,7 @@ use super::annotations::Failure;
 use super::disruptive_operation::Operation;
 use super::health_check::HealthCheck;
 use super::readiness::MachineState;
+use super::restart::{Need, Outcome};
 
 pub use blocker::{Blocked, Blocker};
 pub use disruption::Permit;
@@ -83,6 +85,8 @@ pub struct RolloutPlan {
     pub state: State,
     /// The role that goes first, once that is decided.
     pub order: Option<Order>,
+    /// The machines on which the requested restart has just succeeded or failed.
+    pub restarts: Vec<Outcome>,
 }
 
 /// One step for one machine. A step that may disrupt the cluster carries a [`Permit`].
@@ -114,6 +118,8 @@ pub enum Move {
     Stage,
     /// Activates the desired revision, with the health check that follows.
     Activate(HealthCheck, Permit),
+    /// Creates a MachineOperation that restarts the machine, with the health check that follows.
+    Restart(Need, HealthCheck, Permit),
     /// Lets a change continue that has outlasted its permit.
     Renew(Permit),
     /// Approves an operation.
@@ -172,6 +178,11 @@ impl Planner<'_> {
         self.moves.push((machine.machine.clone(), step));
     }
 
+    /// Whether the machine's update has started and is not complete.
+    fn is_in_update(&self, machine: &MachineState) -> bool {
+        (self.cluster.node(machine)).is_some_and(|it| it.stage.is_in_progress())
+    }
+
     /// Runs the disruption check, and reports its blockers.
     fn permit(
         &mut self,
@@ -221,6 +232,7 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
     permits::renew(&mut planner);
     reconfigure::plan(&mut planner);
     joining::plan(&mut planner);
+    let restarts = restarts::plan(&mut planner, failure.is_some());
     update::advance(&mut planner, failure.is_some());
     permits::approve(&mut planner);
     let order = match failure {
@@ -249,6 +261,7 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
         blocked: planner.blocked,
         state,
         order,
+        restarts,
     }
 }
 

@@ -3,9 +3,10 @@
 //! - [`overall`]: `Ready` and the phase
 //! - [`machines`]: the selected machines and their Nodes; [`kubeconfig`]: the published kubeconfig
 //! - [`rollout`]: the progress of a rollout; [`history`]: the deployed commits
-//! - [`secrets`]: the exposure of secrets
+//! - [`secrets`]: the exposure of secrets; [`certificates`]: their expiry
 //! - [`control_plane`]: distribution, API servers and etcd
 
+mod certificates;
 mod control_plane;
 mod history;
 mod kubeconfig;
@@ -33,7 +34,7 @@ use super::inventory::Inventory;
 use super::readiness::MachineState;
 use super::rollout::{Blocked, State};
 use super::selection::PlaneSelection;
-use super::{Assessment, backups, restore, rollback};
+use super::{Assessment, backups, restart, restore, rollback};
 
 /// The status, reason and message of one condition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -108,6 +109,36 @@ pub fn of(
             (kind::SECRETS_PROTECTED, report.secrets_protected()),
         ],
     );
+    let is_selected = |name: &str| {
+        assessment
+            .members
+            .iter()
+            .any(|it| it.machine.as_str() == name)
+    };
+    status.restart = restart::status(inventory, is_selected, &assessment.rollout.restarts);
+    match report.certificates() {
+        Some((
+            certificate,
+            ConditionState {
+                status: truth,
+                reason,
+                message,
+            },
+        )) => {
+            let (conditions, generation) = (&mut status.conditions, status.observed_generation);
+            condition::set(
+                conditions,
+                kind::CERTIFICATES_VALID,
+                truth,
+                reason,
+                message,
+                generation,
+                now,
+            );
+            status.certificate = Some(certificate);
+        }
+        None => condition::remove(&mut status.conditions, kind::CERTIFICATES_VALID),
+    }
     status.last_backup = backups::last(observed);
     status.restore =
         (observed.restore.as_ref()).map(|it| restore::progress(&assessment.members, it));

@@ -9,7 +9,7 @@ use nico_api::reason::ClusterReason;
 /// The last step of a migration. Secrets that were exposed stay readable in old store paths and
 /// generations, so they have to be replaced.
 pub const ROTATION_ADVICE: &str = "rotate the exposed secrets: the SSH key with `nico machines rotate-key`, and a \
-    join token that was in the Nix store as described in docs/guide/credentials.md";
+    join token that was in the Nix store with `nico rotate-token`";
 
 /// A way in which a cluster's spec exposes secrets. Displays as a warning with the migration steps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -33,10 +33,12 @@ pub(crate) enum Situation {
     ActivationSuspended,
     ApprovalWithdrawn,
     RolledBackLate,
+    RestartContinued,
+    CertificatesRenewed,
 }
 
 impl Situation {
-    const ALL: [Self; 28] = [
+    const ALL: [Self; 30] = [
         Self::ControlPlaneUpdated,
         Self::WorkerUpdated,
         Self::RepairedDuringDrain,
@@ -65,6 +67,8 @@ impl Situation {
         Self::ActivationSuspended,
         Self::ApprovalWithdrawn,
         Self::RolledBackLate,
+        Self::RestartContinued,
+        Self::CertificatesRenewed,
     ];
 }
 

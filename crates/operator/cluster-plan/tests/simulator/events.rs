@@ -5,6 +5,8 @@ use nico_api::machine_operation::OperationType;
 use proptest::prelude::*;
 use serde_json::json;
 
+use crate::world::Upkeep;
+
 /// The maximum number of seconds for which a bad revision works before it breaks a component. A rollout
 /// cannot detect a bad revision that keeps working until the node has passed its health check.
 const LATEST_BREAK: i64 = 12;
@@ -223,6 +225,7 @@ pub(crate) enum Event {
         with_owners: bool,
     },
     DeleteCluster(usize),
+    Upkeep(usize, Upkeep),
 }
 
 /// The control plane or the data plane (the workers) of a cluster.

@@ -105,6 +105,8 @@ pub(crate) struct Host {
     has_containers: bool,
     /// The time at which the Kubernetes processes start.
     pub(crate) up_at: i64,
+    /// The expiry of the host's certificates, if the run simulates them.
+    pub(crate) certificate_expiry: Option<i64>,
 }
 
 impl Host {
@@ -129,6 +131,7 @@ impl Host {
             booted_at: 0,
             has_containers: false,
             up_at: 0,
+            certificate_expiry: None,
         }
     }
 

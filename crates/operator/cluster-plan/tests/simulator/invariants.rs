@@ -7,6 +7,7 @@
 //! - [`hosts`]: drift, pauses, machine IDs, reinstalled hosts and duplicate Machines
 //! - [`joins`]: joins with credentials
 //! - [`departures`]: leaving machines
+//! - [`upkeep`]: restarts and certificates
 //! - [`final_state`]: the final state, once the faults have stopped
 
 mod control_planes;
@@ -17,6 +18,7 @@ mod hosts;
 mod joins;
 mod progress;
 mod safety;
+mod upkeep;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -209,6 +211,7 @@ pub(crate) fn of_plan(
     progress::of_plan(world, number, observed, plan)?;
     control_planes::of_plan(world, number, observed, plan)?;
     joins::of_plan(world, number, observed, plan)?;
+    upkeep::of_plan(observed, plan)?;
     first_activations(world, number, plan)?;
     drains(observed, plan)?;
     let activated: Vec<&NixosConfiguration> = plan
@@ -233,10 +236,7 @@ pub(crate) fn of_plan(
     if !is_staged_everywhere {
         return Err("a node is updated before the revision is staged on every machine".to_owned());
     }
-    let nodes = match &observed.workload {
-        Workload::Reachable(view) => view.nodes.clone(),
-        Workload::NotQueried | Workload::Unreachable { .. } => vec![],
-    };
+    let nodes = nodes(observed);
     let activations: Vec<Activation<'_>> = activated
         .iter()
         .map(|configuration| Activation {
@@ -250,10 +250,17 @@ pub(crate) fn of_plan(
         })
         .collect();
     one_control_plane(world, number, observed, plan, &activations)?;
-    workers(world, number, observed, plan, &nodes, &activations)
+    workers(world, number, observed, plan, nodes, &activations)
 }
 
-/// No member of the cluster is drained while the desired revision is unknown.
+fn nodes(observed: &Observed) -> &[Node] {
+    match &observed.workload {
+        Workload::Reachable(view) => &view.nodes,
+        Workload::NotQueried | Workload::Unreachable { .. } => &[],
+    }
+}
+
+/// No member of the cluster is drained for an update while the desired revision is unknown.
 fn drains(observed: &Observed, plan: &Plan) -> Result<(), String> {
     if matches!(observed.source, Source::Resolved { .. }) {
         return Ok(());
@@ -264,7 +271,9 @@ fn drains(observed: &Observed, plan: &Plan) -> Result<(), String> {
         members.any(|member| member.spec.machine_ref.name == machine.as_str())
     };
     let mut drained = plan.actions.iter().filter_map(|action| match action {
-        Action::DrainNode { machine, .. } => Some(machine),
+        Action::DrainNode {
+            machine, attempt, ..
+        } if attempt.starts_with("sha256:") => Some(machine),
         _ => None,
     });
     match drained.find(|machine| stays(machine)) {

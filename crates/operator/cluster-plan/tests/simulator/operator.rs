@@ -294,7 +294,8 @@ impl World {
                     }
                 }
             }
-            Action::RemoveEtcdMember { operation, .. } => {
+            Action::RemoveEtcdMember { operation, .. }
+            | Action::RequestRestart { operation, .. } => {
                 self.approvals.insert(operation.name_any(), decision);
                 self.create_operation((**operation).clone());
             }
@@ -453,6 +454,7 @@ fn short(action: &Action) -> String {
             "record failure of {}: {failure:?}",
             configuration.name_any()
         ),
+        Action::RequestRestart { machine, .. } => format!("restart {machine}"),
         Action::DrainNode { machine, .. } => format!("drain {machine}"),
         Action::EvictPod { machine, .. } => format!("evict from {machine}"),
         Action::RestoreNode { machine, .. } => format!("restore Node {machine}"),

@@ -3,11 +3,12 @@
 use std::time::{Duration, Instant};
 
 use proptest::prelude::*;
+use proptest::sample::Index;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
 
 use crate::events::{self, Component, Event, Quality, Setup};
-use crate::world::World;
+use crate::world::{World, any_upkeep};
 
 /// The maximum number of events in a random run.
 const EVENTS: usize = 400;
@@ -70,7 +71,15 @@ impl Script {
         let first = prop::option::weighted(0.25, bad_join);
         let events = prop::collection::vec(events::any_event(), 0..EVENTS);
         let tree = (events::any_setup(), first, events).new_tree(&mut runner);
-        let (mut setup, mut first, events) = tree.unwrap().current();
+        let (mut setup, mut first, mut events) = tree.unwrap().current();
+        // The other runs keep their rollouts free of these events.
+        if seed % 4 >= 2 {
+            let upkeep = (any::<Index>(), 0..2_usize, any_upkeep());
+            let upkeep = prop::collection::vec(upkeep, 0..=events.len() / 12).new_tree(&mut runner);
+            for (place, cluster, event) in upkeep.unwrap().current() {
+                events.insert(place.index(events.len() + 1), Event::Upkeep(cluster, event));
+            }
+        }
         let last = ROLLBACK.into_iter().filter(|_| seed.is_multiple_of(25));
         let fails_late = seed % 20 == 1;
         if fails_late {

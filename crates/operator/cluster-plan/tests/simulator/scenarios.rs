@@ -3,6 +3,7 @@
 mod credentials;
 mod deletions;
 mod repairs;
+mod upkeep;
 
 use nico_api::kubernetes_cluster::Phase;
 use nico_api::machine_operation::OperationType;

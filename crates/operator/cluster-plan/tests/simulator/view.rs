@@ -69,7 +69,10 @@ impl World {
             is_published = true;
         }
         if is_published {
-            observed.workload = self.workload(number, queries::is_rollout_in_progress(&observed));
+            observed.workload = self.workload(
+                number,
+                queries::is_rollout_in_progress(&observed, at(self.now)),
+            );
             let workers = queries::workers_to_inspect(&observed, at(self.now)).into_iter();
             let responses = workers.filter_map(|it| Some((it.clone(), self.inspect(&it).ok()?)));
             observed.worker_inspections = responses.collect();

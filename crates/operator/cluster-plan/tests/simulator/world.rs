@@ -9,6 +9,7 @@ mod kubernetes;
 mod machine_controllers;
 mod manual_changes;
 mod operations;
+mod upkeep;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
@@ -24,6 +25,8 @@ use crate::coverage::Coverage;
 use crate::events::{Quality, Setup};
 use crate::host::{Commit, Host};
 use crate::invariants::{self, Decision};
+
+pub(crate) use upkeep::{Upkeep, any_upkeep};
 
 /// Minor version of Kubernetes in the first commit.
 const FIRST_MINOR: u32 = 30;

@@ -85,6 +85,11 @@ pub const DESCRIPTIONS: &[Metric] = &[
         &["namespace", "cluster"],
         "when the client certificate of the published kubeconfig expires, as Unix time; absent if the kubeconfig has a token",
     ),
+    Metric::gauge(
+        "nico_certificate_expiry_timestamp_seconds",
+        &["namespace", "cluster"],
+        "when the first certificate of a node expires, as Unix time; CAs are not included",
+    ),
     Metric::histogram(
         "nico_cluster_ready_seconds",
         &[],

@@ -124,6 +124,7 @@ impl Collector for Clusters {
         let blockers: Family<Vec<(String, String)>, Gauge> = Family::default();
         let classes: Family<Vec<(String, String)>, Gauge> = Family::default();
         let members: Family<Vec<(String, String)>, Gauge> = Family::default();
+        let expiries: Family<Vec<(String, String)>, Gauge> = Family::default();
         let backup_times: Family<Vec<(String, String)>, Gauge> = Family::default();
         let backup_problems: Family<Vec<(String, String)>, Gauge> = Family::default();
         for cluster in &clusters {
@@ -142,6 +143,11 @@ impl Collector for Clusters {
                         .map(|(name, value)| label(name, value)),
                 )
             };
+            if let Some(first) = &status.certificate {
+                expiries
+                    .get_or_create(&labels(&[]))
+                    .set(first.not_after.0.as_second());
+            }
             if let Some(last) = &status.last_backup {
                 backup_times
                     .get_or_create(&labels(&[]))
@@ -188,6 +194,13 @@ impl Collector for Clusters {
             "nico_etcd_backup_failing",
             help,
             &backup_problems,
+        )?;
+        let help = "Expiry of the first certificate of a cluster's nodes, as Unix time";
+        encode(
+            &mut encoder,
+            "nico_certificate_expiry_timestamp_seconds",
+            help,
+            &expiries,
         )?;
         let version = ConstGauge::new(1_i64);
         let mut info = encoder.encode_descriptor(

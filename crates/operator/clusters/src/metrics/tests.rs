@@ -40,6 +40,11 @@ fn exported(is_deleted: bool) -> String {
         at(5),
     );
     status.blockers = vec![BlockerStatus::default()];
+    status.certificate = Some(nico_api::kubernetes_cluster::CertificateStatus {
+        machine: "cp-01".to_owned(),
+        file: "a.crt".to_owned(),
+        not_after: Time(at(100)),
+    });
     status.etcd = Some(EtcdClusterStatus {
         members: vec![EtcdMemberStatus::default()],
         ..EtcdClusterStatus::default()

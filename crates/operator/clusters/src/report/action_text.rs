@@ -44,6 +44,11 @@ pub(super) fn of(
             ..
         }
         | Action::DeleteConfiguration { machine, .. } => (what, explainer.removal_reason(machine)),
+        Action::DrainNode {
+            machine, attempt, ..
+        } if explainer.is_restart(machine, attempt) => {
+            (what, format!("{machine} is the next to be restarted"))
+        }
         Action::DrainNode { machine, .. } => (what, explainer.order_reason(machine)),
         Action::StageConfiguration(desired) => (what, explainer.describe_difference(desired)),
         Action::UpdateConfiguration(desired) => explainer
@@ -91,6 +96,11 @@ impl Explainer<'_> {
         } else {
             "its Machine no longer exists".to_owned()
         }
+    }
+
+    fn is_restart(&self, machine: &MachineName, attempt: &str) -> bool {
+        let need = self.assessment.and_then(|it| it.restarts.get(machine));
+        need.is_some_and(|it| it.id == attempt)
     }
 
     /// Explains why a machine is next.

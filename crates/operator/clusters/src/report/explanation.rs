@@ -1,11 +1,13 @@
 //! Explains the state of a cluster for all views. Performs no I/O.
 //!
 //! This file words the activity of the cluster and whether it serves. The notices come from [`failures`] of
-//! machines, from the cluster's [`conditions`], and from the [`requests`] of users and of Git.
+//! machines, from the cluster's [`conditions`], from the [`requests`] of users and of Git, and from
+//! [`restarts`].
 
 mod conditions;
 mod failures;
 mod requests;
+mod restarts;
 
 use std::cmp::Reverse;
 
@@ -38,6 +40,7 @@ impl Subject<'_> {
         // An outage comes before its consequences.
         notices.splice(..0, conditions::notices(self, &notices));
         notices.extend(requests::notices(self));
+        notices.extend(restarts::notices(self));
         notices.sort_by_key(|it| Reverse(it.level));
         let (ready, total) = self.report.nodes();
         Explanation {

@@ -7,7 +7,8 @@ use nico_api::etcd_backup::LastBackup;
 use nico_api::explanation::Explanation;
 use nico_api::git_sync::Summary;
 use nico_api::kubernetes_cluster::{
-    BlockerStatus, EtcdClusterStatus, Phase, Revision, Rollback, RolloutStatus, conditions as kind,
+    BlockerStatus, CertificateStatus, EtcdClusterStatus, Phase, RestartStatus, Revision, Rollback,
+    RolloutStatus, conditions as kind,
 };
 use nico_api::reason::ClusterReason;
 use schemars::JsonSchema;
@@ -79,6 +80,12 @@ pub struct ClusterReport {
     /// The rollback that pins the cluster to an earlier commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollback: Option<Rollback>,
+    /// The restart that was requested last.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restart: Option<RestartStatus>,
+    /// The certificate of a node that expires first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub certificate: Option<CertificateStatus>,
     /// Blockers that currently delay changes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub blockers: Vec<BlockerStatus>,

@@ -476,7 +476,7 @@ fn a_kubeconfig_that_expires_soon_is_a_warning_with_advice() {
     assert!(report.clusters[0].ready);
     let lines = text::of_status(&report, usize::MAX);
     let screen = String::from_iter(lines.iter().map(Line::plain));
-    for words in ["expires at 1970-01-01T00:18:20Z", "restart k3s"] {
+    for words in ["expires at 1970-01-01T00:18:20Z", "nico restart"] {
         assert!(screen.contains(words), "{screen}");
     }
 }

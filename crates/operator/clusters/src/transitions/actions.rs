@@ -95,6 +95,14 @@ pub fn of_action(action: &Action) -> Option<Event> {
             "Join",
             format!("joining Machine {machine} with credentials from Machine {through}"),
         ),
+        Action::RequestRestart { machine, operation } => normal(
+            "NodeRestarting",
+            "Restart",
+            match operation.spec.renew_certificates {
+                true => format!("restarting Kubernetes on Machine {machine}"),
+                false => format!("rebooting Machine {machine}"),
+            },
+        ),
         Action::ApproveOperation { machine, name, .. } => normal(
             "OperationApproved",
             "Approve",

@@ -20,6 +20,7 @@ use crate::{Distribution, JoinCredentials, JoinRole};
 
 const HOST: &str = include_str!("host.sh");
 const HOOKS: &str = include_str!("hooks.sh");
+const CERTIFICATES: &str = include_str!("certificates.sh");
 const CONTROL_PLANE: &str = include_str!("control_plane.sh");
 const CREDENTIALS: &str = include_str!("credentials.sh");
 const ETCD: &str = include_str!("etcd.sh");
@@ -43,6 +44,17 @@ pub fn inspect() -> String {
 /// Success does not mean that they are ready again.
 pub fn restart_kubernetes() -> String {
     assemble(&[HOOKS, RESTART], "restart_kubernetes")
+}
+
+/// Prints the certificates that a restart renews.
+/// [`Certificate::first_to_expire`](crate::Certificate::first_to_expire) reads the output.
+pub fn read_certificates() -> String {
+    assemble(&[CERTIFICATES], "read_certificates")
+}
+
+/// Renews the certificates that a restart alone would not renew. They take effect with the next restart.
+pub fn renew_certificates() -> String {
+    assemble(&[HOOKS, CERTIFICATES], "renew_certificates")
 }
 
 /// Prints `control-plane: UNIT` if a unit of the NixOS system at this path starts a server of k3s or RKE2, a k0s

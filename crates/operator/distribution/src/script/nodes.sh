@@ -39,3 +39,14 @@ read_token() {
   locate_secrets
   [ ! -s "$base/token" ] || sed 's/.*::server://; s/^/restore-token: /' "$base/token"
 }
+
+# The server generates the token, so that it is in no process's arguments.
+rotate_token() {
+  detect_distribution
+  locate_secrets
+  make_work_directory
+  binary=$(server_command | sed -E 's/^"?([^ "]*).*/\1/')
+  before=$(cat "$base/token")
+  run_limited rotate 45 "$distribution token rotate" "${binary:-$distribution}" token rotate || fail_with_output rotate
+  [ "$(cat "$base/token")" != "$before" ] || fail "$distribution token rotate has not changed ${base#"$root"}/token"
+}

@@ -27,6 +27,11 @@ pub fn read_token() -> String {
     call("read_token", &[])
 }
 
+/// Lets a k3s or RKE2 server replace the join token, which [`read_token`] then prints.
+pub fn rotate_token() -> String {
+    call("rotate_token", &[])
+}
+
 /// Deletes the Node and the node password of a machine, through the host's own API server.
 pub fn forget_node(name: &str) -> String {
     call("forget_node", &[name, "node"])

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod api_server;
+mod certificates;
 mod cluster;
 mod detection;
 mod etcd;

@@ -3,6 +3,7 @@
 pub mod acceptance;
 mod adding;
 mod destination;
+mod join_token;
 mod netboot;
 mod reboot;
 mod removal;
@@ -25,6 +26,7 @@ use crate::edits::{self, LabelChanges};
 use crate::error::Error;
 pub use adding::KEY_SECRET;
 pub use destination::Destination;
+pub use join_token::TokenRotation;
 pub use removal::{Removal, lists};
 
 const BLINK: &str = include_str!("blink.sh");

@@ -57,8 +57,12 @@ pub(super) async fn execute(
                 let pinned = access.pin_jump_hosts(machine, &keys).await;
                 pinned.map_err(ExecuteError::Pin)?;
             }
-            Action::ApplyFacts(facts, time) => {
-                let status = json!({"hardwareFacts": facts, "lastHardwareScanTime": Time(time)});
+            Action::ApplyFacts(facts, certificate, time) => {
+                let mut status =
+                    json!({"hardwareFacts": facts, "lastHardwareScanTime": Time(time)});
+                if let Some(certificate) = certificate {
+                    status["certificate"] = json!(certificate);
+                }
                 apply(context, FACTS_MANAGER, machine, status).await?;
             }
             Action::ApplyStatus(status) => {

@@ -4,9 +4,12 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use nico_api::Machine;
+use nico_api::machine::Certificate;
 use nico_api::reason::MachineReason;
+use nico_api::{Machine, labels};
 use nico_runtime::category::{Categorized, Category};
 use nico_ssh::{
     Access, ConnectError, Deadlines, HostKeys, Line, PublicKey, Session, Target, connect, dial,
@@ -78,6 +81,8 @@ pub(super) struct Scan {
     pub(super) facts: Result<Map<String, Value>, String>,
     /// The `nixos-facter` report, if it was requested and the tool is installed.
     pub(super) facter: Option<Map<String, Value>>,
+    /// The certificate of Kubernetes that expires first.
+    pub(super) certificate: Option<Certificate>,
 }
 
 /// The cause of a failed probe.
@@ -273,7 +278,11 @@ impl Prober {
         }
         let identity = Identity::parse(&current.stdout);
         let scan = if options.facts || are_facts_outdated(machine, &identity) {
-            Some(scan(&session, options.facter, timeout).await?)
+            let mut scan = scan(&session, options.facter, timeout).await?;
+            if machine.label(labels::CLUSTER).is_some() {
+                scan.certificate = certificate(&session, timeout).await;
+            }
+            Some(scan)
         } else {
             None
         };
@@ -329,7 +338,27 @@ async fn scan(session: &Session, facter: bool, timeout: Duration) -> Result<Scan
     } else {
         None
     };
-    Ok(Scan { facts, facter })
+    Ok(Scan {
+        facts,
+        facter,
+        certificate: None,
+    })
+}
+
+async fn certificate(session: &Session, timeout: Duration) -> Option<Certificate> {
+    let script = nico_distribution::script::read_certificates();
+    let output = session
+        .run(SCRIPT_AS_ROOT, script.as_bytes(), timeout)
+        .await
+        .ok()?;
+    let first =
+        nico_distribution::Certificate::first_to_expire(&String::from_utf8_lossy(&output.stdout))?;
+    let time = |second| Timestamp::from_second(second).ok().map(Time);
+    Some(Certificate {
+        not_before: time(first.not_before)?,
+        not_after: time(first.not_after)?,
+        file: first.file,
+    })
 }
 
 /// Runs `nixos-facter`. The report is optional, so a failure or timeout does not fail the

@@ -50,7 +50,11 @@ pub(super) enum Action {
     /// Pin the host keys of the jump hosts, in the order of the spec.
     PinJumpHostKeys(Vec<PublicKey>),
     /// Write the facts and the time at which they were gathered.
-    ApplyFacts(Map<String, Value>, Timestamp),
+    ApplyFacts(
+        Map<String, Value>,
+        Option<nico_api::machine::Certificate>,
+        Timestamp,
+    ),
     /// Write the remaining status fields that this controller owns. Omitted fields are removed.
     ApplyStatus(Box<MachineStatus>),
     /// Write the `nixos-facter` report, which is too large to include in every status write.
@@ -121,8 +125,14 @@ pub(super) fn plan(
                 .status
                 .ssh_host_key_fingerprints
                 .clone_from(&contact.trusted);
-            if let Some(Ok(facts)) = contact.scan.as_ref().map(|scan| &scan.facts) {
-                actions.push(Action::ApplyFacts(facts.clone(), now));
+            if let Some(scan) = &contact.scan
+                && let Ok(facts) = &scan.facts
+            {
+                actions.push(Action::ApplyFacts(
+                    facts.clone(),
+                    scan.certificate.clone(),
+                    now,
+                ));
             }
             draft.succeeded(contact.scan.as_ref());
             draft.set_duplicate(contact.duplicate.as_ref());

@@ -5,9 +5,9 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
 use kube::{Api, ResourceExt};
-use nico_api::labels::{CLUSTER_UID, OPERATION_CONTROLLER, ORIGINAL_UID};
+use nico_api::labels::{CLUSTER_UID, OPERATION_CONTROLLER, ORIGINAL_UID, RECONCILE_AT};
 use nico_api::machine_operation::OperationPhase;
-use nico_api::{MachineOperation, MachineOperationStatus};
+use nico_api::{Machine, MachineOperation, MachineOperationStatus};
 use nico_distribution::{JoinCredentials, script};
 use nico_runtime::context::Context;
 use nico_runtime::events::{Event, EventKind};
@@ -70,7 +70,13 @@ pub(super) async fn execute(
                 return Ok(None);
             };
             let status = status_after(&current, &command, result, Timestamp::now());
-            report(context, &api, &current, status).await
+            let has_renewed =
+                current.spec.renew_certificates && status.phase == Some(OperationPhase::Succeeded);
+            let reported = report(context, &api, &current, status).await;
+            if has_renewed {
+                request_scan(context, &current).await;
+            }
+            reported
         }
         Step::Delete => {
             let parameters = DeleteParams::default().preconditions(Preconditions {
@@ -122,6 +128,24 @@ async fn report(
     Ok(())
 }
 
+/// Has the Machine's certificates read again. If this fails, the next regular scan reads them.
+async fn request_scan(context: &Context, operation: &MachineOperation) {
+    let machines: Api<Machine> = Api::namespaced(
+        context.client.clone(),
+        &operation.namespace().unwrap_or_default(),
+    );
+    let patch = Patch::Merge(
+        json!({"metadata": {"annotations": {RECONCILE_AT: Timestamp::now().to_string()}}}),
+    );
+    let name = &operation.spec.machine_ref.name;
+    if let Err(error) = machines
+        .patch_metadata(name, &as_controller(), &patch)
+        .await
+    {
+        tracing::debug!(%error, machine = name, "cannot request a scan");
+    }
+}
+
 fn as_controller() -> PatchParams {
     PatchParams {
         field_manager: Some(OPERATION_CONTROLLER.to_owned()),
@@ -152,7 +176,10 @@ async fn run(
                 timeout: RESTART_TIMEOUT,
             };
             let uid = observed.operation.uid().unwrap_or_default();
-            (task, restart_once(&uid))
+            (
+                task,
+                restart_once(&uid, observed.operation.spec.renew_certificates),
+            )
         }
         Command::RemoveEtcdMember(member) => {
             let task = Task {
@@ -168,10 +195,17 @@ async fn run(
 }
 
 /// Returns a script that restarts Kubernetes unless the operation `uid` has already done so.
-fn restart_once(uid: &str) -> String {
+fn restart_once(uid: &str, renews_certificates: bool) -> String {
     let (uid, restart) = (quote(uid), quote(&script::restart_kubernetes()));
+    let renewal = match renews_certificates {
+        true => format!(
+            "printf '%s\\n' {} | sh -s || exit\n",
+            quote(&script::renew_certificates())
+        ),
+        false => String::new(),
+    };
     format!(
         "[ \"$(cat {RESTART_MARKER} 2>/dev/null)\" != {uid} ] || exit 0\n\
-         printf '%s\\n' {restart} | sh -s && echo {uid} >{RESTART_MARKER}\n"
+         {renewal}printf '%s\\n' {restart} | sh -s && echo {uid} >{RESTART_MARKER}\n"
     )
 }

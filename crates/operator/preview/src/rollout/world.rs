@@ -54,7 +54,7 @@ pub(super) struct World<'a> {
 }
 
 impl<'a> World<'a> {
-    /// Removes everything that only delays a rollout: a pause, waiting times and requested reboots.
+    /// Removes everything that only delays a rollout: a pause, waiting times and restarts.
     pub(super) fn new(
         mut observed: Observed,
         expected: &'a BTreeMap<MachineName, Expected>,
@@ -63,10 +63,16 @@ impl<'a> World<'a> {
         let cluster = &mut observed.cluster;
         cluster.spec.paused = false;
         cluster.annotations_mut().remove(labels::PAUSED);
+        cluster.annotations_mut().remove(labels::RESTART);
         cluster
             .finalizers_mut()
             .push(labels::CLUSTER_FINALIZER.to_owned());
         observed.operations.clear();
+        for machine in observed.machines.values_mut() {
+            if let Some(status) = &mut Arc::make_mut(machine).status {
+                status.certificate = None;
+            }
+        }
         observed.orphans.clear();
         // The cluster replaces a configuration that a user has deleted with an equal one.
         for configuration in observed.configurations.values_mut() {

@@ -15,6 +15,9 @@ use crate::plan::selection;
 
 use super::hosts_to_inspect;
 
+/// The time after a renewal of certificates in which its node is expected to have a new kubeconfig that works.
+const RENEWAL_SECONDS: i64 = 300;
+
 /// The machines from which to read the first kubeconfig, in order.
 pub fn first_kubeconfig(observed: &Observed) -> Vec<MachineName> {
     let inventory = Inventory::of(observed);
@@ -57,6 +60,16 @@ pub fn replacement_kubeconfig(
     now: Timestamp,
 ) -> Option<KubeconfigQuery> {
     let need = renewal::need(published, &observed.workload, now);
+    let has_just_renewed = observed.operations.iter().any(|it| {
+        let finished = it.status.as_ref().and_then(|it| it.finished_at.as_ref());
+        it.spec.renew_certificates
+            && finished.is_some_and(|it| now.duration_since(it.0).as_secs() < RENEWAL_SECONDS)
+    });
+    let interval = if has_just_renewed {
+        interval.min(Duration::from_secs(10))
+    } else {
+        interval
+    };
     let interval = i64::try_from(interval.as_millis()).unwrap_or(i64::MAX);
     let is_due = last.is_none_or(|last| now.as_millisecond() - last.as_millisecond() >= interval);
     // The machine that the kubeconfig came from may be about to leave the cluster.

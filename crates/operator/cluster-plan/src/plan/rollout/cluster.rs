@@ -22,6 +22,8 @@ pub(super) struct RolloutNode<'a> {
     pub(super) active: Option<Change>,
     /// Whether an activation is running or permitted, so that the node may go down at any moment.
     pub(super) is_activating: bool,
+    /// Whether the node is being drained, restarted or checked for a restart of the cluster.
+    pub(super) is_restarting: bool,
 }
 
 impl RolloutNode<'_> {
@@ -115,6 +117,7 @@ impl<'a> ClusterState<'a> {
                 machine,
                 stage,
                 is_activating: machine.is_applying(),
+                is_restarting: false,
                 active: join.or(operation.map(Operation::change)).or(update),
             }
         };
@@ -132,6 +135,13 @@ impl<'a> ClusterState<'a> {
             Some(node) => node.active = Some(change),
             None => self.removals.push(machine.machine.clone()),
         }
+    }
+
+    pub(super) fn set_restarting(&mut self, machine: &MachineState) {
+        let nodes = self.nodes.iter_mut();
+        nodes
+            .filter(|it| it.is(machine))
+            .for_each(|it| it.is_restarting = true);
     }
 
     /// The machines that stay and meet a condition.

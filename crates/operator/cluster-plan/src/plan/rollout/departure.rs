@@ -65,7 +65,7 @@ fn drain(planner: &mut Planner<'_>, machine: &MachineState) -> bool {
     if machine.drain().is_some() {
         return drain::advance(planner, machine, Change::Remove);
     }
-    let begin = drain::begin(input, machine, Change::Remove);
+    let begin = drain::begin(input, machine, Change::Remove, input.attempt);
     begin.map(|step| planner.push(machine, step)).is_none()
 }
 

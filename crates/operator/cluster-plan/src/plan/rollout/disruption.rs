@@ -55,6 +55,14 @@ pub(super) enum Disruption<'a> {
     RollBack(&'a MachineState),
     /// The machine runs a user's MachineOperation.
     Operation(&'a MachineState, &'a Operation),
+    /// The machine begins its part in a restart of the cluster.
+    Restart {
+        machine: &'a MachineState,
+        /// Whether the rollout has stopped, so that its updates may never end.
+        has_failed_rollout: bool,
+    },
+    /// The machine continues that restart after its drain has begun.
+    ResumeRestart(&'a MachineState),
     /// The machine leaves the cluster, with its Node and its etcd member.
     Remove(&'a MachineState),
     /// A Node that was left behind is deleted.
@@ -89,6 +97,11 @@ pub(super) fn check(
             blockers.extend(outage::unverified_commit(input, machine));
             blockers.extend(operation_on(machine));
             blockers.extend(restart(machine, Change::Update));
+            let is_optional = machine.facts.is_serving()
+                && !cluster.node(machine).is_some_and(RolloutNode::is_draining);
+            let restarting =
+                cluster.that(|it| it.is_restarting && is_optional && blockers.is_empty());
+            blockers.extend(after(Change::Reboot, restarting));
             // The backup comes last, so that it is recent. A repair does not wait for it.
             let is_upgrade = machine.version_change().is_some_and(|(from, to)| to > from);
             let needs_backup =
@@ -113,13 +126,24 @@ pub(super) fn check(
             blockers.extend(removal_rules::requested(cluster, id));
         }
         Disruption::Operation(machine, operation) => {
-            let updating = cluster.that(|it| it.is(machine) && it.stage.is_in_progress());
-            // A departure that waits for missing machines may never end.
-            let departures = cluster.other_departures(machine);
-            blockers.extend(departures.filter(|_| input.is_complete));
-            blockers.extend(after(Change::Update, updating));
-            blockers.extend(operation_on(machine).filter(|_| !operation.is_approved));
-            blockers.extend(restart(machine, Change::Reboot));
+            blockers.extend(restart_rules::operation(
+                cluster,
+                machine,
+                operation.is_approved,
+            ));
+        }
+        Disruption::Restart {
+            machine,
+            has_failed_rollout,
+        } => {
+            blockers.extend(restart_rules::rolling_restart(cluster, machine));
+            let updating = cluster
+                .that(|it| !it.is(machine) && it.stage.is_in_progress() && !has_failed_rollout);
+            let others = cluster.that(|it| it.is_restarting && it.machine.role != machine.role);
+            blockers.extend(after(Change::Update, updating).or(after(Change::Reboot, others)));
+        }
+        Disruption::ResumeRestart(machine) => {
+            blockers.extend(restart_rules::rolling_restart(cluster, machine));
         }
         Disruption::Remove(machine) => blockers.extend(removal_rules::machine(cluster, machine)),
         Disruption::DeleteNode(machine) => blockers.extend(removal_rules::node(cluster, machine)),

@@ -1,10 +1,13 @@
-//! Drains a Node before its machine is updated or removed.
+//! Drains a Node before its machine is updated, restarted or removed.
+
+use std::time::Duration;
 
 use nico_api::kubernetes_cluster::Change;
 use nico_drain::{Policy, Remaining};
 
 use crate::action::Action;
 use crate::observed::Node;
+use crate::plan::health_check::has_elapsed;
 use crate::plan::readiness::MachineState;
 use crate::role::Role;
 
@@ -21,6 +24,7 @@ pub(super) fn begin(
     input: &RolloutInput<'_>,
     machine: &MachineState,
     change: Change,
+    attempt: &str,
 ) -> Option<Move> {
     let view = input.workload.view()?;
     let node = machine.observed_node.as_ref();
@@ -40,7 +44,7 @@ pub(super) fn begin(
         machine: machine.machine.clone(),
         node: node.name.clone(),
         since: input.now,
-        attempt: input.attempt.to_owned(),
+        attempt: attempt.to_owned(),
         cordon: !node.unschedulable || is_ours,
     };
     (input.strategy.drain.enabled && is_disturbed && has_destination).then_some(Move::Act(drain))
@@ -66,6 +70,20 @@ pub(super) fn remaining(input: &RolloutInput<'_>, machine: &MachineState) -> Opt
     };
     let pods = Remaining::of(view.draining.get(&node.name)?, policy);
     Some(pods.with_refusals(&view.refused_evictions))
+}
+
+/// Whether the drain has lasted for `drain.timeout`.
+pub(super) fn is_overdue(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
+    let limit = input.strategy.drain.timeout.into();
+    (machine.drain()).is_some_and(|it| has_elapsed(it.since, limit, input.now))
+}
+
+/// The message for a drain that has exceeded its timeout.
+pub(super) fn failure(input: &RolloutInput<'_>, machine: &MachineState) -> Option<String> {
+    let pods =
+        remaining(input, machine).filter(|it| !it.is_empty() && is_overdue(input, machine))?;
+    let seconds = Duration::from(input.strategy.drain.timeout).as_secs();
+    Some(format!("not drained after {seconds} s: {pods}"))
 }
 
 /// Evicts the Pods that can be evicted now, and reports the others. Returns whether the drain is complete.

@@ -15,7 +15,7 @@ use crate::role::Role;
 
 use super::cluster::RolloutNode;
 use super::input::RolloutInput;
-use super::{Stage, drain, health};
+use super::{Stage, health};
 
 /// Extra time for a machine that may be rebooted: server hardware can spend minutes on its memory test.
 const BOOT: Duration = Duration::from_secs(900);
@@ -73,15 +73,6 @@ fn of_change(
         && !phase.is_lease_overdue(input.strategy.min_healthy_time.into(), input.now);
     let message = format!("not ready after {} s: {blocker}", limit.as_secs());
     (!is_on_track).then(|| input.failure("NodeReady", message))
-}
-
-/// The failure of a drain that has exceeded its timeout.
-pub(super) fn of_drain(input: &RolloutInput<'_>, machine: &MachineState) -> Option<Failure> {
-    let since = machine.drain()?.since;
-    let pods = drain::remaining(input, machine).filter(|it| !it.is_empty())?;
-    let limit = Duration::from(input.strategy.drain.timeout);
-    let message = format!("not drained after {} s: {pods}", limit.as_secs());
-    has_elapsed(since, limit, input.now).then(|| input.failure("Drain", message))
 }
 
 fn of_apply(input: &RolloutInput<'_>, machine: &MachineState) -> Failure {

@@ -1,11 +1,13 @@
 //! The input of the rollout planner.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::MachineOperation;
 use nico_api::kubernetes_cluster::{Rollback, RolloutOrder, RolloutStrategy};
 use nico_api::machine_operation::OperationType;
+use nico_api::names::MachineName;
 use nico_distribution::Distribution;
 
 use crate::observed::Workload;
@@ -14,6 +16,7 @@ use crate::plan::disruptive_operation::Operation;
 use crate::plan::etcd::{Membership, Peer};
 use crate::plan::health_check::has_elapsed;
 use crate::plan::readiness::MachineState;
+use crate::plan::restart::Need;
 
 use super::blocker::Blocker;
 
@@ -42,6 +45,8 @@ pub struct RolloutInput<'a> {
     pub etcd: Option<&'a Membership>,
     /// The operations that the cluster has requested.
     pub requested: &'a [&'a MachineOperation],
+    /// The machines that need a restart.
+    pub restarts: &'a BTreeMap<MachineName, Need>,
     /// The user's settings for rollouts.
     pub strategy: &'a RolloutStrategy,
     /// The hash that identifies this rollout. Failures of other rollouts do not count.

@@ -51,7 +51,8 @@ pub(super) fn renew(planner: &mut Planner<'_>) {
 /// Approves the operations that pass the check, and withdraws the expired approval of those that do not.
 pub(super) fn approve(planner: &mut Planner<'_>) {
     let input = planner.cluster.input;
-    let is_due = |it: &&Operation| it.awaits_approval(input.now);
+    let is_due =
+        |it: &&Operation| it.awaits_approval(input.now) && (it.is_approved || it.restart.is_none());
     for machine in input.machines {
         for operation in machine.operations.iter().filter(is_due) {
             let change = operation.change();

@@ -5,6 +5,7 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use nico_api::kubernetes_cluster::Change;
 use nico_etcd::{Effect, Quorum};
 
+use crate::plan::baseline;
 use crate::plan::etcd::{Membership, Peer};
 use crate::plan::facts::Repair::WaitsToJoin;
 use crate::plan::facts::Truth::No;
@@ -13,7 +14,7 @@ use crate::role::Role;
 
 use super::blocker::{Blocker, after, names};
 use super::cluster::{ClusterState, RolloutNode};
-use super::{Stage, join_rules, outage};
+use super::{Stage, blame, join_rules, outage};
 
 /// The blockers of a restart, after which the node is expected to return.
 pub(super) fn blockers(
@@ -59,6 +60,48 @@ pub(super) fn blockers(
     if blockers.is_empty() && (change != Change::Join || !is_serving) {
         blockers.extend(join_rules::in_progress(cluster, machine));
     }
+    blockers
+}
+
+/// The blockers of a MachineOperation that takes the node down.
+pub(super) fn operation(
+    cluster: &ClusterState<'_>,
+    machine: &MachineState,
+    is_approved: bool,
+) -> Vec<Blocker> {
+    let updating = cluster.that(|it| it.is(machine) && it.stage.is_in_progress());
+    // A departure that waits for missing machines may never end.
+    let departures = cluster
+        .other_departures(machine)
+        .filter(|_| cluster.input.is_complete);
+    let other =
+        cluster.busy(|it| it.is(machine) && it.active != Some(Change::Update) && !is_approved);
+    let own = [departures, after(Change::Update, updating), other]
+        .into_iter()
+        .flatten();
+    own.chain(blockers(cluster, machine, Change::Reboot))
+        .collect()
+}
+
+/// The blockers of a machine's part in a restart of the cluster.
+pub(super) fn rolling_restart(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
+    if !machine.host.is_available {
+        return vec![Blocker::StateUnknown(
+            "the machine is in maintenance or unreachable over SSH".to_owned(),
+        )];
+    }
+    let mut blockers = operation(cluster, machine, false);
+    let is_own = |it: &RolloutNode<'_>, stage| it.is(machine) && it.stage == stage;
+    blockers.extend(after(
+        Change::Join,
+        cluster.that(|it| is_own(it, Stage::Joining)),
+    ));
+    // k3s does not start with a token that has been rotated.
+    let outdated =
+        cluster.that(|it| it.is(machine) && (machine.has_old_token || it.is_being_reconfigured()));
+    blockers.extend(after(Change::Update, outdated));
+    blockers.extend(baseline::error(machine).map(Blocker::StateUnknown));
+    blockers.extend(blame::blocker(cluster, machine));
     blockers
 }
 

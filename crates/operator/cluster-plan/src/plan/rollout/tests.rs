@@ -13,6 +13,7 @@ mod order;
 mod outages;
 mod permits;
 mod removal;
+mod restarts;
 mod staging;
 mod unknowns;
 mod versions;
@@ -176,6 +177,7 @@ struct Case {
     distribution: Option<Distribution>,
     etcd: Option<Membership>,
     requested: Vec<MachineOperation>,
+    restarts: BTreeMap<MachineName, Need>,
 }
 
 impl Case {
@@ -206,6 +208,7 @@ impl Case {
             distribution: None,
             etcd: None,
             requested: vec![],
+            restarts: BTreeMap::new(),
         }
     }
 
@@ -333,6 +336,7 @@ impl Case {
             etcd: self.etcd.as_ref(),
             requested: &Vec::from_iter(&self.requested),
             leaving: &leaving,
+            restarts: &self.restarts,
             is_complete: true,
             has_all_control_planes: true,
             workload: &self.workload,
@@ -361,6 +365,7 @@ impl Case {
             Move::RecordHealth(_) => "record health of",
             Move::RemoveEtcdMember { .. } => "remove a member from",
             Move::Activate(..) => "activate",
+            Move::Restart(..) => "restart",
             Move::Complete => "complete",
             Move::ForgetPrevious => "forget previous spec of",
             Move::RollBack(_, Some(_)) => "roll back",

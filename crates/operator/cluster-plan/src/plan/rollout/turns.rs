@@ -111,7 +111,7 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
         };
         planner.cluster.start(machine, Change::Update);
         let activate = || Move::Activate(health::check_for(input, machine), permit);
-        let drain = drain::begin(input, machine, Change::Update);
+        let drain = drain::begin(input, machine, Change::Update, input.attempt);
         planner.push(machine, drain.unwrap_or_else(activate));
     }
 }

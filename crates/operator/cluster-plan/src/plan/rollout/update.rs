@@ -25,8 +25,11 @@ fn advance_drain(planner: &mut Planner<'_>, machine: &MachineState) {
     if blame::has_suspect(&planner.cluster) && machine.facts.is_serving() {
         let blocker = blame::blocker(&planner.cluster, machine);
         planner.block(machine, Change::Update, blocker);
-    } else if let Some(failure) = failure::of_drain(input, machine) {
-        planner.push(machine, Move::RecordFailure(failure));
+    } else if let Some(failure) = drain::failure(input, machine) {
+        planner.push(
+            machine,
+            Move::RecordFailure(input.failure("Drain", failure)),
+        );
     } else if drain::advance(planner, machine, Change::Update)
         // Another node may have gone down during the drain.
         && let Some(permit) = planner.permit(machine, Change::Update, Disruption::Update(machine))
@@ -63,6 +66,7 @@ fn complete(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
     }
     if let Some(observed_node) = &machine.observed_node
         && let Some(drain) = &observed_node.drain
+        && !node.is_restarting
         && machine.facts.is_serving()
         && planner.cluster.input.is_reachable()
     {

@@ -57,17 +57,18 @@ impl Report<'_> {
                     ),
                 )
             }
-            Some(Need::Expiring) => {
+            // Otherwise the renewal of the certificates brings a new kubeconfig, and has its own condition.
+            Some(Need::Expiring) if self.certificates().is_none() => {
                 let contents = published.contents.as_ref().ok();
                 let until = contents.and_then(Contents::validity);
                 let until = until.map(|validity| validity.until.to_string());
                 let message = format!(
-                    "the kubeconfig is in Secret {secret}; its client certificate expires at {}, and no control plane node has one that expires later{tried}; to renew it, restart k3s or RKE2 on a control plane node, or run `kubeadm certs renew admin.conf` there",
+                    "the kubeconfig is in Secret {secret}; its client certificate expires at {}, and no control plane node has one that expires later{tried}; to renew it, run `nico restart`",
                     until.unwrap_or_default()
                 );
                 ConditionState::new(true, Reason::KubeconfigEnding, message)
             }
-            Some(Need::Refused | Need::Unreachable) | None => ConditionState::new(
+            Some(Need::Refused | Need::Unreachable | Need::Expiring) | None => ConditionState::new(
                 true,
                 Reason::Published,
                 format!("the kubeconfig is in Secret {secret}"),

@@ -30,9 +30,9 @@ pub(super) fn of_plan(
     for action in &plan.actions {
         let machine = match action {
             Action::UpdateConfiguration(desired) => machine_of(desired),
-            Action::DrainNode { machine, .. } | Action::ApproveOperation { machine, .. } => {
-                machine.clone()
-            }
+            Action::DrainNode { machine, .. }
+            | Action::ApproveOperation { machine, .. }
+            | Action::RequestRestart { machine, .. } => machine.clone(),
             _ => continue,
         };
         let Some(existing) = cluster.configuration_of(&machine) else {
@@ -51,7 +51,8 @@ pub(super) fn of_plan(
             Action::ApproveOperation { name, .. } if is_restart(name) => {
                 etcd_is_healthy(world, number, &machine)?;
             }
-            Action::DrainNode { .. } if is_update => {
+            Action::RequestRestart { .. } => etcd_is_healthy(world, number, &machine)?,
+            Action::DrainNode { attempt, .. } if is_update && attempt.starts_with("sha256:") => {
                 leader_is_last(world, number, observed, plan, &machine)?;
             }
             Action::UpdateConfiguration(desired)

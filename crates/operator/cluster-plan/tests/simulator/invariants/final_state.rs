@@ -82,6 +82,9 @@ fn of_final_cluster_state(world: &World, number: usize) -> Result<(), String> {
     members_match_selectors(world, cluster, &status, is_short)?;
     members_match_control_planes(world, number, &status)?;
     operations_have_finished(world, cluster)?;
+    if !is_short {
+        super::upkeep::of_final_state(world, number, &status)?;
+    }
     for configuration in cluster.configurations.values() {
         let machine: MachineName = configuration.spec.machine_ref.name.parse().unwrap();
         let mut selected = status
@@ -204,12 +207,14 @@ fn members_match_control_planes(
     }
 }
 
-/// Every reboot and restart has finished, and the cluster has deleted its own operations.
+/// Every reboot and restart has finished, and the cluster has deleted its other operations.
 fn operations_have_finished(world: &World, cluster: &Cluster) -> Result<(), String> {
     let left = world.operations.iter().find(|operation| {
         cluster.selects(&operation.spec.machine_ref.name.parse().unwrap())
-            && (operation.labels().contains_key(labels::CLUSTER)
-                || operation.spec.type_.is_disruptive() && !operation.is_finished())
+            && match operation.spec.type_.is_disruptive() {
+                true => !operation.is_finished(),
+                false => operation.labels().contains_key(labels::CLUSTER),
+            }
     });
     match left {
         Some(operation) => Err(format!(

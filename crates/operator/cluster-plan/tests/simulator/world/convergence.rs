@@ -100,6 +100,7 @@ impl World {
             self.round(30)?;
             self.follow_refusals();
             self.push_fixes();
+            self.continue_restarts();
             self.remove_forgotten_members();
             self.reinstall_removed_members();
             self.repair_stranded_leavers();

@@ -50,6 +50,7 @@ impl World {
                 }
             }
             Event::Request(number, type_) => self.request(&self.host_name(number), type_),
+            Event::Upkeep(number, event) => self.upkeep(number, event),
             Event::FailOperation => self.fails_next_operation = true,
             Event::Probe => self.probe_machines(),
             Event::Run { rounds, seconds } => {

@@ -210,6 +210,7 @@ impl World {
 
     /// Records which machines are reachable, and their systems and machine IDs.
     pub(super) fn probe_machines(&mut self) {
+        self.read_certificates();
         for host in self.hosts.values_mut() {
             if host.drift == Drift::Unnoticed && host.can_be_reached(self.now) {
                 host.drift = Drift::Probed;

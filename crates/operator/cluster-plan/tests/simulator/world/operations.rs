@@ -177,6 +177,9 @@ impl World {
             // The restart stops the unit even if starting it then fails.
             OperationType::RestartKubernetes => {
                 self.restart(operation, machine)?;
+                if !fails {
+                    self.renew_certificates(operation, machine);
+                }
                 !fails
             }
             OperationType::RemoveEtcdMember => !fails && self.remove_member(operation, machine)?,

@@ -3,7 +3,7 @@
 use nico_api::explanation::{Level, Notice};
 use nico_api::kubernetes_cluster::Phase;
 use nico_api::kubernetes_cluster::conditions::NODES_HEALTHY;
-use nico_api::reason::{ClusterReason, ConfigurationReason, MachineReason};
+use nico_api::reason::{BlockerClass, ClusterReason, ConfigurationReason, MachineReason};
 
 use super::{Subject, listed};
 use crate::report::cause::Cause;
@@ -139,7 +139,14 @@ pub(super) fn of_nodes(subject: &Subject<'_>) -> Vec<Notice> {
     let has_quorum = subject.concern(ClusterReason::EtcdQuorumLost).is_none();
     let is_down = |lane: &&Lane<'_>| {
         let is_known = report.running().is_some() && !report.silent && has_quorum;
-        is_known && lane.failures.is_empty() && lane.machine.state == MachineState::NotReady
+        let is_restarting = report.blockers.iter().any(|it| {
+            it.machine.as_ref() == Some(&lane.machine.name)
+                && BlockerClass::of(&it.reason) == BlockerClass::Restarting
+        });
+        is_known
+            && !is_restarting
+            && lane.failures.is_empty()
+            && lane.machine.state == MachineState::NotReady
     };
     let down = subject.lanes.iter().filter(is_down).map(|lane| {
         let name = &lane.machine.name;

@@ -66,6 +66,8 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster) -> ClusterReport
         desired_commit: status.history.first().map(|it| it.commit.clone()),
         rollout: status.rollout.clone().filter(|_| is_rolling_out(&status)),
         rollback: status.rollback.clone(),
+        restart: status.restart.clone(),
+        certificate: status.certificate.clone(),
         blockers: status.blockers.clone(),
         distribution: status.distribution.clone(),
         etcd: status.etcd.clone(),
@@ -127,7 +129,7 @@ fn concerns(status: &KubernetesClusterStatus) -> Vec<Concern> {
     };
     let is_healthy = |condition: &Condition| match condition.type_.as_str() {
         kind::PAUSED => condition.status == "False",
-        kind::SECRETS_PROTECTED | kind::BACKED_UP => true,
+        kind::SECRETS_PROTECTED | kind::BACKED_UP | kind::CERTIFICATES_VALID => true,
         kind::ETCD_HEALTHY => condition.status != "False",
         kind::ROLLING_OUT => !is_rolling_out(status),
         _ => condition.status == "True",

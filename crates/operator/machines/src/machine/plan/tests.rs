@@ -30,6 +30,7 @@ fn machine() -> Machine {
 
 fn successful_probe(facts: Option<Result<&str, &str>>) -> Observed {
     let scan = facts.map(|facts| Scan {
+        certificate: None,
         facts: facts
             .map(|id| {
                 json!({"os": {"id": id}})
@@ -94,7 +95,7 @@ fn applied(plan: &Plan) -> Option<MachineStatus> {
 
 fn gathered(plan: &Plan) -> Option<(Map<String, Value>, Timestamp)> {
     plan.actions.iter().find_map(|action| match action {
-        Action::ApplyFacts(facts, time) => Some((facts.clone(), *time)),
+        Action::ApplyFacts(facts, _, time) => Some((facts.clone(), *time)),
         _ => None,
     })
 }

@@ -30,6 +30,7 @@ impl Case {
     /// Creates a new operation on an idle, reachable machine, modified by the keywords in `facts`.
     fn new(type_: OperationType, facts: &str) -> Self {
         let spec = MachineOperationSpec {
+            renew_certificates: false,
             type_,
             etcd_member: (type_ == RemoveEtcdMember).then(|| "a1".to_owned()),
             ..MachineOperationSpec::default()

@@ -142,6 +142,7 @@ impl<'a> Cluster<'a> {
                 (fact("Kubernetes", self.version()))
                 (fact("etcd", self.etcd()))
                 (fact("Last backup", self.report.last_backup.as_ref().map(|it| format!("{} ago", age(it.time.0, self.reports.now)))))
+                (fact("Certificates", self.report.certificate.as_ref().map(|it| format!("until {}", it.not_after.0.strftime("%Y-%m-%d")))))
                 @if let Some(commit) = self.running() { div { dt { "Deployed revision" } dd { (hash(commit)) } } }
             }
         }

@@ -1,0 +1,115 @@
+//! The notices about a rolling restart, and about certificates that have to be renewed.
+
+use nico_api::condition;
+use nico_api::explanation::{Level, Notice};
+use nico_api::kubernetes_cluster::conditions::CERTIFICATES_VALID;
+use nico_api::kubernetes_cluster::{Change, RestartStatus};
+use nico_api::reason::{BlockerClass, BlockerReason, ClusterReason};
+
+use super::Subject;
+use crate::report::cause::Cause;
+
+pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
+    if subject.is_deleted() {
+        return vec![];
+    }
+    let restart = subject
+        .report
+        .restart
+        .as_ref()
+        .and_then(|it| of_request(subject, it));
+    Vec::from_iter(
+        of_certificates(subject, restart.is_some())
+            .into_iter()
+            .chain(restart),
+    )
+}
+
+/// A notice with the step that the restart is at, or the blocker that it waits for.
+fn in_progress(subject: &Subject<'_>, reason: &str, what: String, next_step: String) -> Notice {
+    let mut blockers = subject.report.blockers.iter();
+    let blocker = blockers.find(|it| it.change == Change::Reboot);
+    let is_stuck = blocker.is_some_and(|it| {
+        it.reason == BlockerReason::DrainBlocked.as_str()
+            || BlockerClass::of(&it.reason) == BlockerClass::Unhealthy
+    });
+    Notice {
+        level: if is_stuck {
+            Level::Warning
+        } else {
+            Level::Info
+        },
+        reason: reason.to_owned(),
+        what,
+        cause: blocker
+            .map(|it| Cause::of(&it.message).headline)
+            .unwrap_or_default(),
+        next_step,
+        ..Notice::default()
+    }
+}
+
+fn of_request(subject: &Subject<'_>, restart: &RestartStatus) -> Option<Notice> {
+    let name = &subject.report.name;
+    let (noun, flag) = match restart.request.reboot {
+        true => ("reboot", " --reboot"),
+        false => ("restart", ""),
+    };
+    let cancel = subject.command("restart", &format!("{name} --cancel"));
+    if let Some(failure) = &restart.failure {
+        let again = subject.command("restart", &format!("{name}{flag}"));
+        return Some(Notice {
+            level: Level::Warning,
+            reason: "RestartFailed".to_owned(),
+            what: format!(
+                "the {noun} of the cluster has stopped at {}",
+                failure.machine
+            ),
+            cause: Cause::of(&failure.message).headline,
+            machines: vec![failure.machine.clone()],
+            next_step: format!(
+                "Repair the cause and continue with {again}, or give up with {cancel}."
+            ),
+            ..Notice::default()
+        });
+    }
+    let (left, total) = (restart.pending.len(), restart.total);
+    let what = format!("the {noun} of the cluster has {left} of {total} nodes left");
+    (left > 0).then(|| {
+        in_progress(
+            subject,
+            "Restarting",
+            what,
+            format!("Wait, or cancel it with {cancel}."),
+        )
+    })
+}
+
+fn of_certificates(subject: &Subject<'_>, is_restarting: bool) -> Option<Notice> {
+    let condition = condition::find(
+        &subject.cluster.status.as_ref()?.conditions,
+        CERTIFICATES_VALID,
+    )?;
+    let restart = subject.command("restart", &subject.report.name);
+    match ClusterReason::parse(&condition.reason)? {
+        ClusterReason::CertificatesRenewing if !is_restarting => {
+            let what = "certificates are being renewed".to_owned();
+            Some(in_progress(
+                subject,
+                &condition.reason,
+                what,
+                format!("Wait: {}.", condition.message),
+            ))
+        }
+        ClusterReason::CertificatesExpiring => Some(Notice {
+            level: Level::Warning,
+            reason: condition.reason.clone(),
+            what: "certificates are not renewed in time".to_owned(),
+            cause: condition.message.clone(),
+            next_step: format!("Remove what blocks the renewal, and run {restart}."),
+            since: Some(condition.last_transition_time.clone()),
+            ..Notice::default()
+        }),
+        _ => None,
+    }
+}
