@@ -547,7 +547,7 @@ spec:
                     nullable: true
                     properties:
                       matchExpressions:
-                        description: Label selector requirements. A Machine must meet all of them.
+                        description: Label selector requirements. An object must meet all of them.
                         items:
                           properties:
                             key:
@@ -577,7 +577,7 @@ spec:
                       matchLabels:
                         additionalProperties:
                           type: string
-                        description: Labels that a Machine must have, each with exactly this value.
+                        description: Labels that an object must have, each with exactly this value.
                         type: object
                     type: object
                     x-kubernetes-map-type: atomic
@@ -668,7 +668,7 @@ spec:
                     nullable: true
                     properties:
                       matchExpressions:
-                        description: Label selector requirements. A Machine must meet all of them.
+                        description: Label selector requirements. An object must meet all of them.
                         items:
                           properties:
                             key:
@@ -698,7 +698,7 @@ spec:
                       matchLabels:
                         additionalProperties:
                           type: string
-                        description: Labels that a Machine must have, each with exactly this value.
+                        description: Labels that an object must have, each with exactly this value.
                         type: object
                     type: object
                     x-kubernetes-map-type: atomic
@@ -876,6 +876,121 @@ spec:
                     items:
                       type: string
                     type: array
+                  gates:
+                    description: >-
+                      Checks of the cluster's workloads that have to pass before and after the
+                      disruption of each node.
+                    items:
+                      description: A check that has to pass before a node is disrupted, and again afterwards.
+                      properties:
+                        job:
+                          description: Job that has to succeed in the workload cluster.
+                          nullable: true
+                          properties:
+                            namespace:
+                              description: Namespace in which the Job runs.
+                              type: string
+                            spec:
+                              description: >-
+                                Spec of the Job. By default its Pod runs once, and for at most the gate's
+                                timeout.
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                          required:
+                          - namespace
+                          - spec
+                          type: object
+                        name:
+                          description: Name of the gate.
+                          maxLength: 30
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        objects:
+                          description: Objects of the workload cluster that have to satisfy an expression.
+                          nullable: true
+                          properties:
+                            apiVersion:
+                              description: API version of the objects, such as `apps/v1`.
+                              type: string
+                            expression:
+                              description: |-
+                                CEL expression that has to be true for each object. It can use `metadata`, `spec`, `status` and `data`, or
+                                the whole `object`.
+                              type: string
+                            kind:
+                              description: Kind of the objects. It cannot be `Secret`.
+                              type: string
+                            name:
+                              description: Name of the object. Defaults to any name.
+                              nullable: true
+                              type: string
+                            namespace:
+                              description: Namespace of the objects. Defaults to all namespaces.
+                              nullable: true
+                              type: string
+                            selector:
+                              description: Label selector for the objects.
+                              nullable: true
+                              properties:
+                                matchExpressions:
+                                  description: Label selector requirements. An object must meet all of them.
+                                  items:
+                                    properties:
+                                      key:
+                                        description: Label key that the requirement applies to.
+                                        minLength: 1
+                                        type: string
+                                      operator:
+                                        description: Relationship between the label and the values.
+                                        enum:
+                                        - In
+                                        - NotIn
+                                        - Exists
+                                        - DoesNotExist
+                                        type: string
+                                      values:
+                                        description: Values for In and NotIn; empty for Exists and DoesNotExist.
+                                        items:
+                                          type: string
+                                        type: array
+                                        x-kubernetes-list-type: atomic
+                                    required:
+                                    - key
+                                    - operator
+                                    type: object
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                matchLabels:
+                                  additionalProperties:
+                                    type: string
+                                  description: Labels that an object must have, each with exactly this value.
+                                  type: object
+                              type: object
+                              x-kubernetes-map-type: atomic
+                          required:
+                          - apiVersion
+                          - expression
+                          - kind
+                          type: object
+                        timeout:
+                          default: 600s
+                          description: |-
+                            Maximum time for which the gate may be closed after the change of a node. Before a change, NICO waits
+                            without a limit.
+                          pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                          type: string
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-validations:
+                      - message: a gate requires either objects or job
+                        rule: has(self.objects) != has(self.job)
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
                   maxUnavailableWorkers:
                     default: 1
                     description: |-
@@ -925,6 +1040,12 @@ spec:
                     enum:
                     - Never
                     - IfNeeded
+                    type: string
+                  soakTime:
+                    description: >-
+                      Time for which a node must serve again after its change, with all gates open,
+                      before the next node begins.
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
                     type: string
                 type: object
               secretDelivery:

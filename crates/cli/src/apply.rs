@@ -10,6 +10,7 @@ use kube::api::DynamicObject;
 use nico_cluster_plan::secrets::Exposure;
 use nico_enrolment::erasure::{self, Disks};
 use nico_enrolment::manifests;
+use nico_enrolment::preflight::invalid_rollout_fields;
 
 use crate::confirm::Terminal;
 use crate::connection::{Connection, Management};
@@ -53,6 +54,14 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         objects.extend(read(path, arguments.recursive).await?);
     }
     ensure!(!objects.is_empty(), "no objects to apply");
+    for object in &objects {
+        if let Some((_, problem)) = invalid_rollout_fields(&serde_json::json!(object)).first() {
+            anyhow::bail!(
+                "cannot apply KubernetesCluster {}: {problem}",
+                object.name_any()
+            );
+        }
+    }
     let management = arguments.connection.open_to_apply(&objects).await?;
     let is_dry_run = arguments.dry_run.is_some();
     let terminal = Terminal::open().filter(|_| !is_dry_run && !arguments.yes);

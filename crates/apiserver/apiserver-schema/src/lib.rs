@@ -27,3 +27,4 @@ pub use cause::{Cause, CauseReason, Judgement};
 pub use custom::Schema;
 pub use formats::{is_duration, is_recognized as is_recognized_format};
 pub use merge_type::{Expected, ListKey, ListType, MergeType, PatchStrategy, UndeclaredFields};
+pub use rules::Predicate;

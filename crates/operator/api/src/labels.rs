@@ -68,6 +68,12 @@ pub const ORIGINAL_UID: &str = "nio.homystack.com/original-uid";
 /// Label on the Pods with which the health check tests that a node of a workload cluster can start one.
 pub const TEST_POD: &str = "nico.homystack.com/test-pod";
 
+/// Label on a Job in a workload cluster: the gate that it checks.
+pub const GATE: &str = "nico.homystack.com/gate";
+
+/// Annotation that accompanies [`GATE`]: the check to which the Job belongs, as JSON.
+pub const GATE_RUN: &str = "nico.homystack.com/gate-run";
+
 /// Annotation on a Node of a workload cluster: the time at which NICO started to drain it (RFC
 /// 3339).
 pub const DRAINING_SINCE: &str = "nico.homystack.com/draining-since";

@@ -46,12 +46,12 @@ pub(crate) fn label_selector(_: &mut SchemaGenerator) -> Schema {
         "x-kubernetes-map-type": "atomic",
         "properties": {
             "matchLabels": {
-                "description": "Labels that a Machine must have, each with exactly this value.",
+                "description": "Labels that an object must have, each with exactly this value.",
                 "type": "object",
                 "additionalProperties": {"type": "string"},
             },
             "matchExpressions": {
-                "description": "Label selector requirements. A Machine must meet all of them.",
+                "description": "Label selector requirements. An object must meet all of them.",
                 "type": "array",
                 "x-kubernetes-list-type": "atomic",
                 "items": {

@@ -26,7 +26,7 @@ use crate::role::Role;
 use crate::secrets::Secrets;
 
 pub use workload::{
-    Drain, Etcd, EtcdMember, EtcdObject, Node, RECOVERED, StartingPod, View, Workload,
+    Drain, Etcd, EtcdMember, EtcdObject, GateResult, Node, RECOVERED, StartingPod, View, Workload,
 };
 
 pub use nico_drain::DrainedPod;

@@ -15,6 +15,7 @@
 //! - `facts`: whether a machine serves, is an etcd member, has data, and has joined; `evidence`: their input
 //! - [`join`]: hosts that need credentials to join; `nodeless`: control plane machines without a Node
 //! - [`health_check`]: the evidence that a node is healthy after a change; [`version`]: Kubernetes versions
+//! - [`gate_check`]: the evidence that the workloads are healthy after a node's change
 //! - [`renewal`]: replaces the published kubeconfig
 //! - [`rollout`]: the next steps of a rollout; [`annotations`]: the annotations that store a rollout's
 //!   progress; [`attempt`]: the hash that identifies a rollout; [`durations`]: how long an update took
@@ -45,6 +46,7 @@ pub mod durations;
 pub mod etcd;
 mod evidence;
 mod facts;
+pub mod gate_check;
 pub mod health_check;
 mod history;
 pub mod host;

@@ -225,6 +225,7 @@ impl Observer {
                             .await;
                     }
                     queries::explain_outage(&mut observed);
+                    self.check_gates(&mut observed, now).await;
                     let subjects = queries::machines_to_examine(&observed);
                     observed.examinations = self.examine(&observed, &subjects, false).await;
                     self.check_for_new_kubeconfig(&mut observed, now).await;
@@ -237,6 +238,22 @@ impl Observer {
             }
         }
         Ok(Some(observed))
+    }
+
+    async fn check_gates(&self, observed: &mut Observed, now: Timestamp) {
+        if let Some(round) = &queries::gate_round(observed)
+            && let Some(client) = &self.workloads.client(observed.uid()).await
+            && let Workload::Reachable(view) = &mut observed.workload
+        {
+            let starts_jobs = self.hosts.is_some();
+            let check = nico_gates::Check {
+                client,
+                round,
+                starts_jobs,
+                now,
+            };
+            view.gates = check.run(&observed.cluster.spec.rollout().gates).await;
+        }
     }
 
     /// Reads the components of machines, unless the workload cluster is unreachable.

@@ -51,13 +51,17 @@ pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus
             _ => {}
         }
     }
-    let is_blocked = |status: &KubernetesClusterStatus| {
-        condition::find(&status.conditions, kind::ROLLING_OUT)
-            .filter(|rolling| rolling.reason == ClusterReason::DrainBlocked.as_str())
-            .map(|rolling| rolling.message.clone())
-    };
-    if let (None, Some(message)) = (is_blocked(before), is_blocked(after)) {
-        events.push(warning("DrainBlocked", message));
+    for reason in
+        [ClusterReason::DrainBlocked, ClusterReason::GateClosed].map(ClusterReason::as_str)
+    {
+        let is_blocked = |status: &KubernetesClusterStatus| {
+            condition::find(&status.conditions, kind::ROLLING_OUT)
+                .filter(|rolling| rolling.reason == reason)
+                .map(|rolling| rolling.message.clone())
+        };
+        if let (None, Some(message)) = (is_blocked(before), is_blocked(after)) {
+            events.push(warning(reason, message));
+        }
     }
     let lost_quorum = |status: &KubernetesClusterStatus| {
         condition::find(&status.conditions, kind::ETCD_HEALTHY)

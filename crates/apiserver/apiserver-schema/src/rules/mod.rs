@@ -26,6 +26,7 @@ mod lists;
 mod macros;
 mod name_formats;
 mod optionals;
+mod predicate;
 mod refusals;
 mod signatures;
 mod static_type;
@@ -51,6 +52,7 @@ use optionals::optional;
 use values::to_cel;
 
 pub(super) use checks::{check_defaults, check_rules, check_words};
+pub use predicate::Predicate;
 
 /// The longest message that an expression may give, in bytes.
 const MAX_MESSAGE_LENGTH: usize = 10_240;

@@ -91,6 +91,31 @@ pub(super) fn check<'a>(
     Ok(Checked(checker.known))
 }
 
+/// Checks a boolean expression over variables that may have any type.
+pub(super) fn check_untyped(expression: &IdedExpr, variables: &[&str]) -> Result<(), String> {
+    fn within(
+        expression: &IdedExpr,
+        names: &[&str],
+        outer: Option<&Scope<'static, '_>>,
+    ) -> Result<bool, String> {
+        let scope = Scope {
+            name: names[0],
+            value_type: Type::Dyn,
+            outer,
+        };
+        if names.len() > 1 {
+            return within(expression, &names[1..], Some(&scope));
+        }
+        let mut checker = Checker::default();
+        let found = checker.type_of(expression, &scope)?;
+        Ok(checker.variables.unify(&[found], &[BOOL]))
+    }
+    let is_boolean = within(expression, variables, None)?;
+    is_boolean
+        .then_some(())
+        .ok_or_else(|| "the result must be true or false".to_owned())
+}
+
 #[derive(Default)]
 struct Checker<'a> {
     variables: Variables<'a>,

@@ -1,5 +1,6 @@
 //! `KubernetesCluster`: a workload cluster that runs on Machines.
 
+mod gates;
 mod history;
 mod restart;
 mod spec;
@@ -8,6 +9,7 @@ mod status;
 use kube::ResourceExt;
 
 use crate::labels;
+pub use gates::{Gate, GateJob, GateObjects};
 pub use history::{HistoryEntry, HistoryResult, Rollback};
 pub use restart::{Before, CertificateStatus, RestartFailure, RestartRequest, RestartStatus};
 pub use spec::{

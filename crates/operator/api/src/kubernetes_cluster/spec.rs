@@ -7,6 +7,7 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::gates::Gate;
 use super::restart::Before;
 use super::status::KubernetesClusterStatus;
 use crate::etcd_backup::BackupPolicy;
@@ -285,6 +286,14 @@ pub struct RolloutStrategy {
     /// final `*` matches any text.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub exempt_from_health_check: Vec<String>,
+    /// Checks of the cluster's workloads that have to pass before and after the disruption of each node.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
+    pub gates: Vec<Gate>,
+    /// Time for which a node must serve again after its change, with all gates open, before the next node begins.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "crate::schema::duration")]
+    pub soak_time: Option<Duration>,
     /// Action to take when the update of a node fails. `RollBackNode` rolls the node back to the
     /// previous revision. `Stop` leaves the node as it is. The rollout stops in both cases.
     #[serde(default)]
@@ -309,6 +318,8 @@ impl Default for RolloutStrategy {
             node_ready_timeout: default_node_ready_timeout(),
             min_healthy_time: default_min_healthy_time(),
             exempt_from_health_check: vec![],
+            gates: vec![],
+            soak_time: None,
             on_failure: FailurePolicy::default(),
             reboot: RebootPolicy::default(),
             before: None,

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 pub struct Failure {
     /// The hash of the rollout: [`crate::plan::rollout::RolloutInput::attempt`].
     pub attempt: String,
-    /// The step that failed: a step of applying the configuration, `Drain`, `NodeReady`, or `PodStart`.
+    /// The step that failed: a step of applying the configuration, `Drain`, `NodeReady`, `PodStart` or `Gate`.
     pub step: String,
     /// The error message.
     pub message: String,

@@ -10,6 +10,10 @@ use super::DrainedPod;
 
 /// The state of the workload cluster, as its API server reports it.
 #[derive(Clone, Debug, PartialEq)]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "a snapshot has one, and it is normally the large variant"
+)]
 pub enum Workload {
     /// The API server was not queried, because there has never been a kubeconfig.
     NotQueried,
@@ -92,10 +96,23 @@ pub struct View {
     pub refused_evictions: BTreeMap<String, String>,
     /// The Pods that replace evicted ones, and have not started yet.
     pub starting: Vec<StartingPod>,
+    /// The result of each gate by name. Empty unless a change is waiting for the gates.
+    pub gates: BTreeMap<String, GateResult>,
     /// The uids of the node password Secrets of k3s or RKE2, by Secret name.
     pub node_passwords: BTreeMap<String, String>,
     /// The time at which the cluster became reachable again after its state had been unknown.
     pub recovered_at: Option<Timestamp>,
+}
+
+/// The result of one of `rollout.gates`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum GateResult {
+    /// The check has passed.
+    Open,
+    /// The gate's Job has no result yet.
+    Running,
+    /// The check has failed, with the cause.
+    Closed(String),
 }
 
 /// A Pod that has a Node but has not started, although its workload was Ready on a Node that was drained.

@@ -152,6 +152,8 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         requested: &Vec::from_iter(observed.operations.iter().filter(is_requested)),
         restarts: &restarts,
         strategy: &strategy,
+        gates: &strategy.gates,
+        soak_time: strategy.soak_time.map(Into::into).unwrap_or_default(),
         attempt: &attempt::of(&observed.cluster, target.as_ref()),
         is_resolved: desired_state.is_some(),
         is_new_revision: deployed.is_some() && deployed != target,

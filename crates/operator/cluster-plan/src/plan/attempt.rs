@@ -57,6 +57,9 @@ fn strategy(strategy: &RolloutStrategy) -> Value {
     if !strategy.exempt_from_health_check.is_empty() {
         fields["exemptFromHealthCheck"] = json!(strategy.exempt_from_health_check);
     }
+    if !strategy.gates.is_empty() {
+        fields["gates"] = json!(strategy.gates);
+    }
     fields
 }
 

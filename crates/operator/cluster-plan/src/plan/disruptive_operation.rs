@@ -45,6 +45,12 @@ impl Operation {
         }
     }
 
+    /// Whether the node is healthy again, and the gates after its restart have no result yet.
+    pub(super) fn awaits_gates(&self) -> bool {
+        let check = &self.health_check;
+        check.has_passed() && check.gates.as_ref().is_some_and(|it| it.failure.is_none())
+    }
+
     /// Whether the operation has not ended, and has no approval or an expired one.
     pub(super) fn awaits_approval(&self, now: Timestamp) -> bool {
         self.finished_at.is_none()

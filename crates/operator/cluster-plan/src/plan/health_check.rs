@@ -11,6 +11,7 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::baseline::{Baseline, Runs};
+use super::gate_check::GateCheck;
 
 /// The time within which a kubelet must renew its Lease to pass the check. By default a kubelet
 /// renews its Lease every 10 s.
@@ -33,6 +34,9 @@ pub struct HealthCheck {
     /// The runs of the components when the node became healthy. The check starts over if one of them ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub runs: Option<Runs>,
+    /// The check of the gates, which follows this one; `None` once it has passed, or if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gates: Option<Box<GateCheck>>,
     /// The evidence so far.
     #[serde(flatten)]
     pub phase: Phase,

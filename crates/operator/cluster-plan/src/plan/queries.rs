@@ -9,10 +9,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
 use nico_api::kubernetes_cluster::{BlockerStatus, Change};
 use nico_api::names::MachineName;
-use nico_api::reason::BlockerClass;
-use nico_api::{Machine, MachineOperation, NixosConfiguration};
+use nico_api::reason::{BlockerClass, BlockerReason};
+use nico_api::{Machine, MachineOperation, NixosConfiguration, labels};
 use nico_distribution::{Distribution, Inspection};
 
 use crate::observed::{Claim, Node, Observed, Workload};
@@ -62,7 +63,43 @@ fn is_open(operation: &MachineOperation) -> bool {
     Operation::of(operation).is_some_and(|operation| {
         operation.finished_at.is_none()
             || operation.is_approved && !operation.health_check.has_passed()
+            || operation.awaits_gates()
     })
+}
+
+/// The round in which the gates are checked; `None` unless a change waits for them. The round changes before and
+/// after each disruption, so that an earlier Job does not count.
+pub fn gate_round(observed: &Observed) -> Option<String> {
+    let mut blockers = observed.cluster.status.iter().flat_map(|it| &it.blockers);
+    let reasons = [BlockerReason::GateCheck, BlockerReason::GateClosed];
+    blockers.find(|it| reasons.iter().any(|reason| it.reason == reason.as_str()))?;
+    let configurations = observed.configurations.values().map(|it| {
+        let check = RolloutAnnotations::without_previous(it).health_check;
+        (
+            it.uid(),
+            it.metadata.generation,
+            check.gates.and_then(|it| it.began),
+        )
+    });
+    let inventory = Inventory::of(observed);
+    let own = inventory
+        .iter()
+        .filter(|(_, view)| view.configuration.is_some());
+    let operations =
+        own.flat_map(|(_, view)| view.operations.iter().copied().filter_map(Operation::of));
+    let operations = operations.map(|it| {
+        (
+            it.uid,
+            it.finished_at,
+            it.health_check.gates.and_then(|it| it.began),
+        )
+    });
+    let request = observed.cluster.annotations().get(labels::RECONCILE_AT);
+    Some(format!(
+        "{request:?} {:?} {:?}",
+        Vec::from_iter(configurations),
+        Vec::from_iter(operations)
+    ))
 }
 
 /// The hosts on which to check the API server and etcd: the control plane nodes, and any other

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::kubernetes_cluster::{Change, KubernetesClusterStatus};
-use nico_api::reason::BlockerClass;
+use nico_api::reason::{BlockerClass, BlockerReason};
 
 use crate::action::Action;
 use crate::observed::{Observed, Workload};
@@ -49,9 +49,12 @@ pub(super) fn requeue_after(
         &status.conditions,
         nico_api::kubernetes_cluster::conditions::READY,
     );
-    let is_waited_for = |blocked: &rollout::Blocked| {
-        blocked.blocker.reason().class() == BlockerClass::ChangingMembership
-            || blocked.change == Change::Reboot && blocked.blocker != rollout::Blocker::Paused
+    let is_waited_for = |blocked: &rollout::Blocked| match blocked.blocker.reason() {
+        BlockerReason::Paused | BlockerReason::GateClosed => false,
+        BlockerReason::GateCheck => true,
+        other => {
+            other.class() == BlockerClass::ChangingMembership || blocked.change == Change::Reboot
+        }
     };
     let drains = |(_, step): &(_, rollout::Move)| {
         matches!(
@@ -68,7 +71,10 @@ pub(super) fn requeue_after(
         return intervals.starting;
     }
     if ready.is_some_and(|ready| ready.status == "True") {
+        let mut blocked = assessment.rollout.blocked.iter();
+        let is_gated = blocked.any(|it| it.blocker.reason() == BlockerReason::GateClosed);
         return match observed.workload {
+            _ if is_gated => intervals.unready,
             Workload::Unreachable { .. } => intervals.unready,
             Workload::NotQueried | Workload::Reachable(_) => intervals.ready,
         };

@@ -15,6 +15,7 @@
 //! - [`join_operations`]: the joins of hosts that need credentials; [`reconfigure`]: new join targets
 //! - [`order`]: whether workers or control plane nodes are updated first; [`turns`]: the next machines
 //! - [`health`]: the health check after a change; [`failure`]: failed updates; [`blame`]: those found later
+//! - [`gates`]: the checks of the workloads before and after a change
 //! - [`membership`]: the removal of etcd members; [`outage`]: repairs while no API server works
 //! - [`drain`]: draining Nodes; [`leftovers`]: Nodes of earlier installations; [`state`]: the state of the rollout
 
@@ -25,6 +26,7 @@ mod departure;
 mod disruption;
 mod drain;
 mod failure;
+mod gates;
 mod health;
 mod input;
 mod join_operations;
@@ -56,7 +58,7 @@ use super::health_check::HealthCheck;
 use super::readiness::MachineState;
 use super::restart::{Need, Outcome};
 
-pub use blocker::{Blocked, Blocker};
+pub use blocker::{Blocked, Blocker, SOAKING, VERIFYING};
 pub use disruption::Permit;
 pub use input::RolloutInput;
 pub use order::Order;

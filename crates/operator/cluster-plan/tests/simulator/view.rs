@@ -282,6 +282,7 @@ impl World {
         Workload::Reachable(View {
             refused_evictions: BTreeMap::new(),
             starting,
+            gates: BTreeMap::new(),
             nodes,
             not_ready: None,
             etcd: match shows_etcd {

@@ -1,13 +1,14 @@
 //! Explains the state of a cluster for all views. Performs no I/O.
 //!
 //! This file words the activity of the cluster and whether it serves. The notices come from [`failures`] of
-//! machines, from the cluster's [`conditions`], from the [`requests`] of users and of Git, and from
-//! [`restarts`].
+//! machines, from the cluster's [`conditions`], from the [`requests`] of users and of Git, from
+//! [`restarts`], and from the [`waits`] that the spec asks for.
 
 mod conditions;
 mod failures;
 mod requests;
 mod restarts;
+mod waits;
 
 use std::cmp::Reverse;
 
@@ -41,6 +42,7 @@ impl Subject<'_> {
         notices.splice(..0, conditions::notices(self, &notices));
         notices.extend(requests::notices(self));
         notices.extend(restarts::notices(self));
+        notices.extend(waits::notices(self));
         notices.sort_by_key(|it| Reverse(it.level));
         let (ready, total) = self.report.nodes();
         Explanation {
@@ -85,7 +87,7 @@ impl Subject<'_> {
         }
         let has_problems = notices.iter().any(|it| it.level > Level::Info);
         let doing = self.running_stages().or_else(|| {
-            let mut blockers = report.blockers.iter();
+            let mut blockers = report.blockers.iter().filter(|it| !waits::explains(it));
             let blocker =
                 blockers.find(|it| BlockerClass::of(&it.reason) != BlockerClass::Restarting);
             let blocker = blocker.map(|it| Cause::of(&it.message).headline);
@@ -106,6 +108,9 @@ impl Subject<'_> {
             (Some(_), _) if has_failed => format!("the rollout of {target} has stopped"),
             (Some(_), _) if self.cluster.is_paused() && is_idle => {
                 format!("the rollout of {target} is paused")
+            }
+            (Some(_), _) if self.concern(ClusterReason::GateClosed).is_some() => {
+                format!("the rollout of {target} waits for a gate")
             }
             (Some(rollout), _) if rollout.changed == Some(0) => {
                 format!("commit {target} changes no system, so no node is drained or restarted")

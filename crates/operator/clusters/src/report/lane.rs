@@ -104,7 +104,7 @@ impl Stage {
     fn of_failure(step: &str) -> Self {
         match step {
             "Drain" => Self::Drain,
-            "NodeReady" | "PodStart" => Self::Verify,
+            "NodeReady" | "PodStart" | "Gate" => Self::Verify,
             _ => serde_json::from_value(step.into()).map_or(Self::Activate, Self::of),
         }
     }

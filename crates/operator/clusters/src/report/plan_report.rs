@@ -87,6 +87,8 @@ pub enum PlanState {
     Changing,
     /// The cluster cannot tolerate the disruption of the next machine.
     Unhealthy,
+    /// The next update waits for a gate.
+    GateClosed,
     /// Pods cannot be evicted from the node that is being drained.
     DrainBlocked,
     /// The remaining machines run the desired revision, and others are being removed.
@@ -135,6 +137,7 @@ impl PlanState {
             Self::Staging => "the new revision is being staged; no machine has been changed yet",
             Self::Changing => "a rollout is in progress",
             Self::Unhealthy => "the cluster cannot tolerate the loss of another machine",
+            Self::GateClosed => "the rollout waits for a gate",
             Self::DrainBlocked => "the drain is blocked: Pods cannot be evicted",
             Self::Leaving => "machines are being removed from the cluster in turn",
             Self::Paused => "the rollout is paused",
@@ -151,7 +154,11 @@ impl PlanState {
             Self::Staging | Self::Changing | Self::Leaving | Self::Deleting | Self::Paused => {
                 Tone::Busy
             }
-            Self::Unhealthy | Self::DrainBlocked | Self::Failed | Self::Refused => Tone::Bad,
+            Self::Unhealthy
+            | Self::GateClosed
+            | Self::DrainBlocked
+            | Self::Failed
+            | Self::Refused => Tone::Bad,
         }
     }
 }

@@ -12,6 +12,7 @@ use kube::{Api, ResourceExt};
 use nico_api::kubernetes_cluster::Change;
 use nico_api::kubernetes_cluster::conditions::{READY, ROLLING_OUT};
 use nico_api::machine_operation::{OperationPhase, OperationType};
+use nico_api::reason::BlockerReason;
 use nico_api::references::LocalReference;
 use nico_api::{
     KubernetesCluster, Machine, MachineOperation, MachineOperationSpec, condition, labels,
@@ -180,6 +181,9 @@ fn reason_to_withdraw(
         blocker.change == Change::Reboot && blocker.machine == machine.metadata.name
     });
     if let Some(blocker) = blocker.filter(|_| !operation.is_approved()) {
+        if blocker.reason == BlockerReason::GateCheck.as_str() {
+            return None;
+        }
         let (cluster, message) = (cluster.name_any(), printable(&blocker.message));
         return Some(format!("cluster {cluster} blocks the reboot: {message}"));
     }

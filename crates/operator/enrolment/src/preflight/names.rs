@@ -2,6 +2,7 @@
 
 use kube::api::DynamicObject;
 use kube::{Client, ResourceExt};
+use nico_api::kubernetes_cluster::RolloutStrategy;
 use nico_api::names::MachineName;
 use nico_ssh::PublicKey;
 use nico_terminal::text::printable;
@@ -96,6 +97,7 @@ pub fn invalid_fields(object: &Value) -> Vec<(String, String)> {
     let spec = &object["spec"];
     names
         .chain(invalid_worker_limit(spec))
+        .chain(invalid_rollout_fields(object))
         .chain(invalid_host_keys(spec, "spec"))
         .chain(password_in_url(&spec["gitRepo"], "spec.gitRepo"))
         .chain(password_in_url(
@@ -103,6 +105,17 @@ pub fn invalid_fields(object: &Value) -> Vec<(String, String)> {
             "spec.flux.gitRepo",
         ))
         .collect()
+}
+
+/// Finds the errors in the gates of a cluster. The API server finds those that keep `spec.rollout` from being parsed.
+pub fn invalid_rollout_fields(object: &Value) -> Vec<(String, String)> {
+    let strategy = serde_json::from_value::<RolloutStrategy>(object["spec"]["rollout"].clone());
+    match strategy {
+        Ok(strategy) if object["kind"] == "KubernetesCluster" => {
+            nico_gates::invalid_fields(&strategy.gates)
+        }
+        _ => vec![],
+    }
 }
 
 /// Checks the host keys of a machine and of its jump hosts. A key is not quoted, because it may be a private one.

@@ -112,6 +112,9 @@ pub(crate) fn predict(
         true => prediction.remarks.extend(waits),
         false => rollout.blockers.extend(waits),
     }
+    if !rollout.steps.is_empty() {
+        prediction.remarks.extend(delays(observed));
+    }
     if observed.cluster.is_paused() && !rollout.steps.is_empty() {
         let name = observed.name();
         let paused =
@@ -119,6 +122,18 @@ pub(crate) fn predict(
         rollout.blockers.insert(0, paused);
     }
     prediction
+}
+
+/// Describes the waits that the spec asks for, which the prediction skips.
+fn delays(observed: &Observed) -> Vec<String> {
+    let strategy = observed.cluster.spec.rollout();
+    let gates = Vec::from_iter(strategy.gates.iter().map(|it| it.name.as_str())).join(", ");
+    let gates = (!gates.is_empty())
+        .then(|| format!("before and after each node, the rollout waits for its gates: {gates}"));
+    let soak = strategy
+        .soak_time
+        .map(|it| format!("each node has a soak time of {it}"));
+    gates.into_iter().chain(soak).collect()
 }
 
 fn assess(observed: &Observed, now: Timestamp) -> Assessment {

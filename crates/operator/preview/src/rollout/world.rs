@@ -14,7 +14,8 @@ use nico_api::{Machine, NixosConfiguration, labels};
 use nico_cluster_plan::action::Action;
 use nico_cluster_plan::naming;
 use nico_cluster_plan::observed::{
-    Drain, Etcd, KubeconfigState, Node, Observed, OwnedSecret, Published, View, Workload,
+    Drain, Etcd, GateResult, KubeconfigState, Node, Observed, OwnedSecret, Published, View,
+    Workload,
 };
 use nico_cluster_plan::plan::Plan;
 use nico_cluster_plan::plan::annotations::RolloutAnnotations;
@@ -54,7 +55,7 @@ pub(super) struct World<'a> {
 }
 
 impl<'a> World<'a> {
-    /// Removes everything that only delays a rollout: a pause, waiting times and restarts.
+    /// Removes everything that only delays a rollout: a pause, gates, waiting times and restarts.
     pub(super) fn new(
         mut observed: Observed,
         expected: &'a BTreeMap<MachineName, Expected>,
@@ -92,7 +93,12 @@ impl<'a> World<'a> {
             world.assume_nodes();
         }
         world.assume_joins_and_versions();
+        let gates = world.observed.cluster.spec.rollout().gates;
         if let Some(view) = world.view() {
+            view.gates = gates
+                .into_iter()
+                .map(|it| (it.name, GateResult::Open))
+                .collect();
             (view.recovered_at, view.promoted_at) = (None, None);
             let drained = view.nodes.iter().filter(|it| it.drain.is_some());
             view.draining = drained.map(|it| (it.name.clone(), vec![])).collect();
@@ -176,7 +182,7 @@ impl<'a> World<'a> {
         });
     }
 
-    /// Lets time pass: each kubelet renews its Lease, and `rollout.minHealthyTime` is over.
+    /// Lets time pass: each kubelet renews its Lease, and `rollout.minHealthyTime` and the soak time are over.
     pub(super) fn advance(&mut self, by: SignedDuration) {
         self.now += by;
         let now = self.now;
@@ -188,6 +194,12 @@ impl<'a> World<'a> {
             let mut annotations = RolloutAnnotations::of(configuration);
             if matches!(annotations.health_check.phase, Phase::Healthy { .. }) {
                 annotations.health_check.phase = Phase::Passed;
+            }
+            annotations
+                .health_check
+                .gates
+                .take_if(|it| it.failure.is_none());
+            if annotations != RolloutAnnotations::of(configuration) {
                 annotations.write_to(configuration);
             }
         }

@@ -12,6 +12,12 @@ use nico_etcd::Quorum;
 use crate::plan::listing::list;
 use crate::plan::readiness::MachineState;
 
+/// The start of the message about a node that waits for the gates after its change.
+pub const VERIFYING: &str = "verifying";
+
+/// The start of the cause of a node that waits for its soak time.
+pub const SOAKING: &str = "its soak time ends at";
+
 /// One reason why a change is blocked.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages describe the variants")]
@@ -72,6 +78,10 @@ pub enum Blocker {
     VersionSkew(MachineName),
     #[error("{0}")]
     BackupFirst(String),
+    #[error("{0}")]
+    GateBefore(GateWait),
+    #[error("{0}")]
+    GateAfter(GateWait),
     #[error("{}", .0.as_ref().map_or("its Pods have not been listed yet".to_owned(), ToString::to_string))]
     Draining(Option<Remaining>),
     /// Holds the status message of the machine's NixosConfiguration.
@@ -89,6 +99,18 @@ pub enum Blocker {
     AwaitingInspection,
     #[error("healthy since {0:.0}, waiting for rollout.minHealthyTime")]
     HealthySince(Timestamp),
+}
+
+/// The reason why the gates have not passed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum GateWait {
+    #[error("checking the gate {0}")]
+    Checking(String),
+    #[error("the gate {0} is closed: {1}")]
+    Closed(String, String),
+    /// Holds the end of the soak time, once it has begun.
+    #[error("{}", .0.map_or("checking its workloads".to_owned(), |end| format!("{SOAKING} {end:.0}")))]
+    Soaking(Option<Timestamp>),
 }
 
 /// A blocked change, and one of its blockers.
@@ -129,6 +151,10 @@ impl Blocker {
             Self::MaxUnavailable { .. } => Reason::MaxUnavailable,
             Self::VersionSkew(_) => Reason::VersionSkew,
             Self::BackupFirst(_) => Reason::BackupFirst,
+            Self::GateBefore(GateWait::Closed(..)) | Self::GateAfter(GateWait::Closed(..)) => {
+                Reason::GateClosed
+            }
+            Self::GateBefore(_) | Self::GateAfter(_) => Reason::GateCheck,
             Self::Draining(Some(pods)) if pods.is_blocked => Reason::DrainBlocked,
             Self::Draining(_) => Reason::Draining,
             Self::Activating(_) => Reason::Activating,
@@ -139,6 +165,11 @@ impl Blocker {
                 Reason::HealthCheck
             }
         }
+    }
+
+    /// Whether the cluster could tolerate the change, which only waits for a gate.
+    pub(super) fn is_last_step(&self) -> bool {
+        matches!(self, Self::GateBefore(_))
     }
 }
 
@@ -166,6 +197,7 @@ impl fmt::Display for Blocked {
         let has_begun = blocker.reason().class() == BlockerClass::Restarting;
         match (self.change, blocker, has_begun) {
             (_, Blocker::NotStaged(_), _) => write!(out, "{machine} is not staged"),
+            (_, Blocker::GateAfter(_), _) => write!(out, "{VERIFYING} {machine}"),
             (_, Blocker::Draining(_), _) => write!(out, "draining {machine}"),
             (_, Blocker::Joining(_) | Blocker::JoinFailed(..), _) => {
                 write!(out, "joining {machine}")

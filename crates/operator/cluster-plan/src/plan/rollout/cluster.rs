@@ -10,8 +10,8 @@ use crate::role::Role;
 
 use super::blocker::{Blocker, after};
 use super::input::RolloutInput;
-use super::join_rules;
 use super::stage::{self, Stage};
+use super::{gates, join_rules};
 
 /// A machine that stays in the cluster, with its stage in the rollout.
 #[derive(Clone, Copy, Debug)]
@@ -44,6 +44,13 @@ impl RolloutNode<'_> {
     /// Whether the node is activating the desired revision, or is in the health check after that.
     pub(super) fn is_changing(&self) -> bool {
         matches!(self.stage, Stage::Changing { .. })
+    }
+
+    /// Whether the node has passed the health check of its update, but not the gates after that.
+    pub(super) fn awaits_gates(&self) -> bool {
+        (self.is_changing() || self.stage == Stage::Verified)
+            && self.machine.is_up_to_date()
+            && gates::running(&self.machine.annotations.health_check).is_some()
     }
 
     /// Whether a healthy node is applying a spec that was written outside a rollout, such as a new join target.

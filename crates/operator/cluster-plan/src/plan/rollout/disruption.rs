@@ -6,14 +6,16 @@ use nico_api::kubernetes_cluster::Change;
 use nico_api::labels::PERMIT_EXPIRES;
 
 use crate::plan::baseline;
+use crate::plan::certificates::Urgency;
 use crate::plan::disruptive_operation::Operation;
 use crate::plan::etcd::Peer;
 use crate::plan::readiness::MachineState;
+use crate::plan::restart::Need;
 
 use super::blocker::{Blocker, after, names};
 use super::cluster::{ClusterState, RolloutNode};
 use super::input::RolloutInput;
-use super::{blame, join_rules, outage, removal_rules, restart_rules};
+use super::{blame, gates, join_rules, outage, removal_rules, restart_rules};
 
 /// Proof that a disruption has passed the check. It expires, because the cluster's health may change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,6 +60,7 @@ pub(super) enum Disruption<'a> {
     /// The machine begins its part in a restart of the cluster.
     Restart {
         machine: &'a MachineState,
+        need: &'a Need,
         /// Whether the rollout has stopped, so that its updates may never end.
         has_failed_rollout: bool,
     },
@@ -69,6 +72,44 @@ pub(super) enum Disruption<'a> {
     DeleteNode(&'a MachineState),
     /// An etcd member that was left behind is removed.
     RemoveMember(&'a Peer),
+}
+
+impl<'a> Disruption<'a> {
+    /// The serving machine that is about to be taken out of service. `None` for a repair, and for a disruption that
+    /// has begun and so has to be finished.
+    fn begins(self, cluster: &ClusterState<'_>) -> Option<&'a MachineState> {
+        let machine = match self {
+            Self::Update(machine) => {
+                let is_draining = cluster.node(machine).is_some_and(RolloutNode::is_draining);
+                (!is_draining && !machine.keeps_its_system()).then_some(machine)
+            }
+            Self::Operation(machine, operation) => {
+                let is_new = !operation.has_started && operation.restart.is_none();
+                (is_new && operation.etcd_member.is_none()).then_some(machine)
+            }
+            // Certificates must not expire while their renewal waits.
+            Self::Restart { machine, need, .. } => {
+                (need.urgency < Urgency::Urgent).then_some(machine)
+            }
+            Self::Remove(machine) => {
+                (machine.drain().is_none() && !cluster.is_leaving_etcd(machine)).then_some(machine)
+            }
+            Self::Join(_)
+            | Self::Resume(_)
+            | Self::Reconfigure(_)
+            | Self::RollBack(_)
+            | Self::ResumeRestart(_)
+            | Self::DeleteNode(_)
+            | Self::RemoveMember(_) => None,
+        };
+        machine.filter(|it| it.facts.is_serving())
+    }
+
+    fn is_gated(self, cluster: &ClusterState<'_>) -> bool {
+        let is_fix = matches!(self, Self::Update(machine) if gates::is_suspect(machine));
+        // Until the cluster has responded, it has no workloads to check.
+        self.begins(cluster).is_some() && !is_fix && cluster.input.is_reachable()
+    }
 }
 
 /// Returns a permit, or every reason against the disruption.
@@ -135,6 +176,7 @@ pub(super) fn check(
         Disruption::Restart {
             machine,
             has_failed_rollout,
+            ..
         } => {
             blockers.extend(restart_rules::rolling_restart(cluster, machine));
             let updating = cluster
@@ -148,6 +190,10 @@ pub(super) fn check(
         Disruption::Remove(machine) => blockers.extend(removal_rules::machine(cluster, machine)),
         Disruption::DeleteNode(machine) => blockers.extend(removal_rules::node(cluster, machine)),
         Disruption::RemoveMember(peer) => blockers.extend(removal_rules::member(cluster, peer)),
+    }
+    // The gates come last, so that their results are recent and their Jobs do not run in vain.
+    if blockers.is_empty() && disruption.is_gated(cluster) {
+        blockers = gates::before(input);
     }
     match blockers.is_empty() {
         true => Ok(Permit(input.now + Permit::LIFETIME)),

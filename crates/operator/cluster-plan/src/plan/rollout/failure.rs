@@ -15,7 +15,7 @@ use crate::role::Role;
 
 use super::cluster::RolloutNode;
 use super::input::RolloutInput;
-use super::{Stage, health};
+use super::{Stage, gates, health};
 
 /// Extra time for a machine that may be rebooted: server hardware can spend minutes on its memory test.
 const BOOT: Duration = Duration::from_secs(900);
@@ -28,6 +28,7 @@ pub(super) fn of(input: &RolloutInput<'_>, node: &RolloutNode<'_>) -> Option<Fai
     match node.stage {
         Stage::Failed | Stage::Recovered => node.machine.annotations.failure.clone(),
         Stage::Staging if node.machine.is_stalled() => Some(of_apply(input, node.machine)),
+        _ if node.awaits_gates() => gates::failure(input, node.machine),
         Stage::Changing { since } => of_change(input, node.machine, since),
         _ => None,
     }

@@ -16,7 +16,7 @@ use crate::plan::version::Version;
 use super::blocker::Blocker;
 use super::cluster::{ClusterState, RolloutNode};
 use super::input::RolloutInput;
-use super::{Move, Planner};
+use super::{Move, Planner, gates};
 
 /// The check that follows the activation of a staged system.
 pub(super) fn check_for(input: &RolloutInput<'_>, machine: &MachineState) -> HealthCheck {
@@ -25,8 +25,11 @@ pub(super) fn check_for(input: &RolloutInput<'_>, machine: &MachineState) -> Hea
     let mut check = HealthCheck::default();
     if machine.keeps_its_system() && machine.facts.is_serving() && !may_have_failed {
         check.phase = Phase::Passed;
+        // A commit that changes nothing does not end the check of the previous one.
+        check.gates = gates::check_for(input, machine).filter(|_| gates::is_suspect(machine));
         return check;
     }
+    check.gates = gates::check_for(input, machine);
     // In an unknown distribution, the staged version may come from a package other than the kubelet's.
     if let (Staged(staged), Some(_)) = (&machine.configuration, input.distribution) {
         check.kubelet_version.clone_from(&staged.kubernetes_version);
@@ -58,11 +61,24 @@ pub(super) fn record(planner: &mut Planner<'_>) {
         {
             planner.push(machine, Move::RecordHealth(check));
         }
+        if planner
+            .cluster
+            .node(machine)
+            .is_some_and(RolloutNode::awaits_gates)
+            && let Some(check) = gates::progress(input, machine, &machine.annotations.health_check)
+        {
+            planner.push(machine, Move::RecordHealth(check));
+        }
         let is_checked = |it: &&Operation| input.is_unfinished(it) && it.finished_at.is_some();
         for operation in machine.operations.iter().filter(is_checked) {
             let check = &operation.health_check;
-            planner.block(machine, Change::Reboot, [waiting(input, machine, check)]);
-            if let Some(check) = progress(input, machine, check) {
+            let blockers = match gates::running(check) {
+                Some(check) => gates::after(input, machine, check),
+                None => vec![waiting(input, machine, check)],
+            };
+            planner.block(machine, Change::Reboot, blockers);
+            let next = progress(input, machine, check);
+            if let Some(check) = next.or_else(|| gates::progress(input, machine, check)) {
                 let record = Action::RecordOperationHealth {
                     machine: machine.machine.clone(),
                     name: operation.name.clone(),

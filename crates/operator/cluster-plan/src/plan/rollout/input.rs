@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::MachineOperation;
-use nico_api::kubernetes_cluster::{Rollback, RolloutOrder, RolloutStrategy};
+use nico_api::kubernetes_cluster::{Gate, Rollback, RolloutOrder, RolloutStrategy};
 use nico_api::machine_operation::OperationType;
 use nico_api::names::MachineName;
 use nico_distribution::Distribution;
@@ -49,6 +49,10 @@ pub struct RolloutInput<'a> {
     pub restarts: &'a BTreeMap<MachineName, Need>,
     /// The user's settings for rollouts.
     pub strategy: &'a RolloutStrategy,
+    /// The gates that apply.
+    pub gates: &'a [Gate],
+    /// The soak time that applies.
+    pub soak_time: Duration,
     /// The hash that identifies this rollout. Failures of other rollouts do not count.
     pub attempt: &'a str,
     /// Whether the desired revision is known. If it is not, the other fields describe the last rollout.
@@ -123,12 +127,13 @@ impl<'a> RolloutInput<'a> {
         }
     }
 
-    /// Whether an approved reboot, or the health check after it, is still running.
+    /// Whether an approved reboot, or the checks after it, are still running.
     pub(super) fn is_unfinished(&self, operation: &Operation) -> bool {
         let timeout = Duration::from(self.strategy.node_ready_timeout)
             + Duration::from(self.strategy.min_healthy_time);
         let is_checking =
             |end| !operation.health_check.has_passed() && !has_elapsed(end, timeout, self.now);
-        operation.is_approved && operation.finished_at.is_none_or(is_checking)
+        operation.is_approved
+            && (operation.finished_at.is_none_or(is_checking) || operation.awaits_gates())
     }
 }

@@ -15,6 +15,14 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
     let (machines, paused) = (planner.cluster.input.machines, planner.cluster.input.paused);
     let is_stale = |it: &&MachineState| it.has_stale_join_target() || Some(*it) == next;
     for machine in machines.iter().filter(|_| !paused).filter(is_stale) {
+        // The timeout of the update may have passed during the soak time, so an activation would fail it.
+        if planner
+            .cluster
+            .node(machine)
+            .is_some_and(RolloutNode::awaits_gates)
+        {
+            continue;
+        }
         let what = match machine.annotations.changing_since {
             Some(_) => Disruption::Resume(machine),
             None => Disruption::Reconfigure(machine),

@@ -19,7 +19,7 @@ use super::blocker::Blocker;
 use super::cluster::RolloutNode;
 use super::disruption::{self, Disruption, Permit};
 use super::input::RolloutInput;
-use super::{Move, Planner, drain, health};
+use super::{Move, Planner, drain, gates, health};
 
 /// Advances the restarts that have begun, and then begins others. Returns the outcomes of the requested ones.
 pub(super) fn plan(planner: &mut Planner<'_>, has_failed_rollout: bool) -> Vec<Outcome> {
@@ -124,8 +124,11 @@ fn outcome(
     operation
         .finished_at
         .filter(|_| !input.is_unfinished(operation))?;
-    // The check may have timed out only because no operator was running.
     let check = &operation.health_check;
+    if let Some(failure) = gates::running(check).and_then(|it| it.failure.as_ref()) {
+        return Some(Err(failure.message.clone()));
+    }
+    // The check may have timed out only because no operator was running.
     let problem = health::problem(input, machine, check).filter(|_| !check.has_passed());
     let seconds = Duration::from(input.strategy.node_ready_timeout).as_secs();
     Some(problem.map_or(Ok(()), |it| {
@@ -147,10 +150,15 @@ fn begin(
     }
     let what = Disruption::Restart {
         machine,
+        need,
         has_failed_rollout,
     };
     let permit = match disruption::check(&planner.cluster, what) {
         Ok(permit) => permit,
+        Err(blockers) if blockers.iter().all(Blocker::is_last_step) => {
+            planner.block(machine, Change::Reboot, blockers);
+            return false;
+        }
         // Waiting for another restart is normal, so it is not reported.
         Err(_) if planner.cluster.nodes.iter().any(|it| it.is_restarting) => return false,
         Err(blockers) => {
@@ -196,6 +204,7 @@ fn advance(planner: &mut Planner<'_>, machine: &MachineState, need: &Need) {
 fn request(input: &RolloutInput<'_>, machine: &MachineState, need: &Need, permit: Permit) -> Move {
     let check = HealthCheck {
         before: baseline::for_update(machine, input.strategy),
+        gates: gates::check_for(input, machine).filter(|_| need.urgency < Urgency::Urgent),
         ..HealthCheck::default()
     };
     Move::Restart(need.clone(), check, permit)

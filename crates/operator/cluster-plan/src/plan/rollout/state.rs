@@ -25,6 +25,8 @@ pub enum State {
     Changing,
     /// The cluster cannot tolerate the next machine going down.
     Unhealthy,
+    /// No update is in progress, and the next one waits for a gate.
+    GateClosed,
     /// Pods cannot be evicted from a machine whose update is in progress.
     DrainBlocked,
     /// No machine is left to update, and others are leaving.
@@ -92,6 +94,8 @@ pub(super) fn of(
         State::Paused
     } else if input.is_resolved && cluster.nodes.iter().any(RolloutNode::blocks_staging) {
         State::Staging
+    } else if reasons(Change::Update).any(|it| it == BlockerReason::GateClosed) {
+        State::GateClosed
     } else if order.is_some()
         && !any(|node| node.active.is_some())
         && (!only_waits || any(|node| node.stage == Stage::Staging))

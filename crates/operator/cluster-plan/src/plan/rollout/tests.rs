@@ -7,6 +7,7 @@ mod disruptions;
 mod drain;
 mod etcd;
 mod failures;
+mod gates;
 mod health;
 mod joining;
 mod order;
@@ -341,6 +342,8 @@ impl Case {
             has_all_control_planes: true,
             workload: &self.workload,
             strategy: &self.strategy,
+            gates: &self.strategy.gates,
+            soak_time: self.strategy.soak_time.map(Into::into).unwrap_or_default(),
             attempt: ATTEMPT,
             is_resolved: true,
             is_new_revision: false,

@@ -10,7 +10,7 @@ use super::blocker::{Blocked, Blocker};
 use super::cluster::{ClusterState, RolloutNode};
 use super::disruption::{self, Disruption};
 use super::order::{self, Order};
-use super::{Move, Planner, Stage, drain, health, outage};
+use super::{Move, Planner, Stage, drain, gates, health, outage};
 
 /// Stages the desired revision and, once it is on every machine, starts the next updates.
 ///
@@ -77,11 +77,14 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
     let is_turn = is_turn_of(role, &planner.cluster, first);
     let mut queue =
         (planner.cluster).that(|it| it.machine.role == role && it.stage == Stage::Staged);
-    queue.retain(|it| is_turn || it.is_control_plane() && it.facts.needs_repair());
+    queue.retain(|it| {
+        is_turn || it.is_control_plane() && (it.facts.needs_repair() || gates::is_suspect(it))
+    });
     queue.sort_by_key(|machine| {
         let peer = input.peer_of(machine);
         (
             machine.facts.is_serving(),
+            !gates::is_suspect(machine) || !machine.facts.is_serving(),
             !machine.facts.needs_repair(),
             outage::goes_last(input, machine),
             !machine.facts.has_stopped_etcd(),
@@ -100,6 +103,9 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
         };
         let permit = match disruption::check(&planner.cluster, Disruption::Update(machine)) {
             Ok(permit) => permit,
+            Err(blockers) if blockers.iter().all(Blocker::is_last_step) => {
+                return planner.block(machine, Change::Update, blockers);
+            }
             // Waiting for another update is normal during a rollout, so it is not reported.
             Err(_) if planner.cluster.of_role(role).any(is_updating) => return,
             // This repair may be waiting for the next one.

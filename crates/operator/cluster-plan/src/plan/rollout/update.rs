@@ -3,17 +3,22 @@
 use nico_api::kubernetes_cluster::{Change, FailurePolicy};
 
 use crate::action::Action;
+use crate::plan::disruptive_operation::Operation;
 use crate::plan::readiness::MachineState;
 
 use super::cluster::RolloutNode;
 use super::disruption::Disruption;
-use super::{Move, Planner, Stage, blame, drain, failure, health};
+use super::{Move, Planner, Stage, blame, drain, failure, gates, health};
 
 /// Advances the updates that are in progress. After a failure, no drained node is activated.
 pub(super) fn advance(planner: &mut Planner<'_>, has_failed: bool) {
     for node in planner.cluster.nodes.clone() {
         match node.stage {
             Stage::Draining if !has_failed => advance_drain(planner, node.machine),
+            _ if node.awaits_gates() => {
+                advance_activation(planner, &node);
+                uncordon(planner, &node);
+            }
             Stage::Changing { .. } => advance_activation(planner, &node),
             _ => complete(planner, &node),
         }
@@ -42,7 +47,12 @@ fn advance_drain(planner: &mut Planner<'_>, machine: &MachineState) {
 fn advance_activation(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
     let (input, machine) = (planner.cluster.input, node.machine);
     let Some(failure) = failure::of(input, node) else {
-        return planner.block(machine, Change::Update, [health::blocker(input, machine)]);
+        let check = gates::running(&machine.annotations.health_check);
+        let blockers = match check.filter(|_| node.awaits_gates()) {
+            Some(check) => gates::after(input, machine, check),
+            None => vec![health::blocker(input, machine)],
+        };
+        return planner.block(machine, Change::Update, blockers);
     };
     match input.strategy.on_failure {
         FailurePolicy::RollBackNode if machine.annotations.previous().is_some() => {
@@ -50,7 +60,9 @@ fn advance_activation(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
             planner.push(machine, Move::RollBack(failure, permit));
         }
         // A failed activation is never retried by itself. The record lets the next rollout retry it.
-        FailurePolicy::Stop if !machine.progress().is_some_and(|it| it.error.is_failure()) => {}
+        FailurePolicy::Stop
+            if !node.awaits_gates()
+                && !machine.progress().is_some_and(|it| it.error.is_failure()) => {}
         _ => planner.push(machine, Move::RecordFailure(failure)),
     }
 }
@@ -58,15 +70,22 @@ fn advance_activation(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
 /// Removes the annotations and the cordon from a machine that is healthy again.
 fn complete(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
     let machine = node.machine;
-    let has_recovered = matches!(node.stage, Stage::Verified | Stage::Recovered);
+    // A node that keeps a commit which has failed its gates stays marked, so that it gets the fix first.
+    let has_recovered =
+        matches!(node.stage, Stage::Verified | Stage::Recovered) && !gates::is_suspect(machine);
     // The update of a machine outside the cluster has disrupted nothing, and its join may have to wait.
     let is_outside = node.stage == Stage::Joining && machine.awaits_join();
     if (has_recovered || is_outside) && machine.annotations.changing_since.is_some() {
         planner.push(machine, Move::Complete);
     }
+    uncordon(planner, node);
+}
+
+fn uncordon(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
+    let machine = node.machine;
     if let Some(observed_node) = &machine.observed_node
         && let Some(drain) = &observed_node.drain
-        && !node.is_restarting
+        && (!node.is_restarting || machine.operations.iter().any(Operation::awaits_gates))
         && machine.facts.is_serving()
         && planner.cluster.input.is_reachable()
     {

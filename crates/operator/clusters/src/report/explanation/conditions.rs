@@ -129,11 +129,12 @@ fn notice(subject: &Subject<'_>, concern: &Concern, of_machines: &[Notice]) -> O
             );
             (!is_explained && !is_down && report.running().is_some()).then_some(notice)
         }
-        // These describe work in progress, or repeat the state of a machine.
+        // These describe work in progress, or repeat a blocker or the state of a machine.
         Some(
             Reason::AdoptionEvaluating
             | Reason::ClusterNotHealthy
             | Reason::Deleting
+            | Reason::GateClosed
             | Reason::KubeconfigNotFound
             | Reason::KubeconfigNotProven
             | Reason::NodesNotReady

@@ -6,7 +6,7 @@ use nico_api::kubernetes_cluster::conditions::CERTIFICATES_VALID;
 use nico_api::kubernetes_cluster::{Change, RestartStatus};
 use nico_api::reason::{BlockerClass, BlockerReason, ClusterReason};
 
-use super::Subject;
+use super::{Subject, waits};
 use crate::report::cause::Cause;
 
 pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
@@ -28,7 +28,7 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
 /// A notice with the step that the restart is at, or the blocker that it waits for.
 fn in_progress(subject: &Subject<'_>, reason: &str, what: String, next_step: String) -> Notice {
     let mut blockers = subject.report.blockers.iter();
-    let blocker = blockers.find(|it| it.change == Change::Reboot);
+    let blocker = blockers.find(|it| it.change == Change::Reboot && !waits::explains(it));
     let is_stuck = blocker.is_some_and(|it| {
         it.reason == BlockerReason::DrainBlocked.as_str()
             || BlockerClass::of(&it.reason) == BlockerClass::Unhealthy

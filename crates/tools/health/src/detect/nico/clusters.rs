@@ -89,9 +89,17 @@ pub(super) fn describe(explanation: &Explanation, notice: &Notice) -> String {
 
 /// Whether a notice is part of the cluster's issue. Git syncs, Nodes and machines have detectors of their own.
 pub(super) fn is_reported(notice: &Notice) -> bool {
-    let waits = [Reason::DrainBlocked, Reason::ClusterNotHealthy];
+    let waits = [
+        Reason::DrainBlocked,
+        Reason::ClusterNotHealthy,
+        Reason::GateClosed,
+        Reason::InvalidSpec,
+        Reason::CertificatesExpiring,
+    ];
+    let is_wait =
+        waits.iter().any(|it| notice.reason == it.as_str()) || notice.reason.starts_with("Restart");
     notice.sync.is_none()
-        && (notice.level == Level::Error || waits.iter().any(|it| notice.reason == it.as_str()))
+        && (notice.level == Level::Error || notice.level == Level::Warning && is_wait)
 }
 
 fn detect(context: &Context<'_>, found: &mut Found) {

@@ -8,7 +8,7 @@ use nico_api::kubernetes_cluster::Phase;
 use nico_api::{GitSync, labels, log};
 use nico_cluster_plan::action::Action;
 use nico_cluster_plan::fixtures::{World, at, named, reachable};
-use nico_cluster_plan::observed::{Drain, DrainedPod, Node, Source, View, Workload};
+use nico_cluster_plan::observed::{Drain, DrainedPod, GateResult, Node, Source, View, Workload};
 use nico_cluster_plan::plan::Intervals;
 use nico_clusters::report::plan_report::{self, PlanReport};
 use nico_clusters::report::snapshot::{Known, Snapshot};
@@ -143,6 +143,19 @@ impl Case {
         self
     }
 
+    fn set_rollout(&mut self, mut rollout: serde_json::Value) -> &mut Self {
+        rollout["drain"] = json!({"enabled": false});
+        self.world.observed.cluster.spec.rollout = serde_json::from_value(rollout).unwrap();
+        self
+    }
+
+    fn gate(&mut self, expression: &str) -> &mut Self {
+        let objects = json!({"apiVersion": "v1", "kind": "Pod", "expression": expression});
+        let result = GateResult::Closed("no Pod matches".to_owned());
+        self.view().gates.insert("shop".to_owned(), result);
+        self.set_rollout(json!({"gates": [{"name": "shop", "objects": objects}]}))
+    }
+
     fn cut_off(&mut self) -> &mut Self {
         self.world.observed.workload = Workload::Unreachable {
             is_rejected: false,
@@ -271,7 +284,7 @@ const UNHARMED: &str = "the cluster still runs aaaaaaa, and 5 of 5 nodes are rea
 
 type Situation = fn(&mut Case);
 
-const NOTICES: [(Situation, Expected); 10] = [
+const NOTICES: [(Situation, Expected); 12] = [
     (
         |it| {
             it.push()
@@ -392,6 +405,22 @@ const NOTICES: [(Situation, Expected); 10] = [
     (
         |it| _ = it.annotate(labels::PAUSED, "true").push(),
         ["the cluster is paused", "", "nico resume home"],
+    ),
+    (
+        |it| _ = it.gate("true").push().advance(),
+        [
+            "the update of w-01 is waiting: the gate shop is closed: no pod matches",
+            UNHARMED,
+            "repair the cause",
+        ],
+    ),
+    (
+        |it| _ = it.gate("stat.ok").push().advance(),
+        [
+            "no healthy node can be changed: spec.rollout.gates[0].objects.expression is invalid: line 1, column 1: undeclared reference to 'stat'",
+            UNHARMED,
+            "correct the cluster's manifest",
+        ],
     ),
     (
         |it| _ = it.cut_off(),

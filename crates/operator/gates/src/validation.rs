@@ -1,0 +1,61 @@
+//! Finds the errors in gates that the schema of the CRD cannot express.
+
+use k8s_openapi::api::batch::v1::JobSpec;
+use nico_api::kubernetes_cluster::{Gate, GateJob};
+use nico_terminal::text::printable;
+
+use crate::objects::Query;
+
+/// Returns the path of each invalid field, and a description of its problem that starts with that path.
+pub fn invalid_fields(gates: &[Gate]) -> Vec<(String, String)> {
+    let invalid = |(index, gate): (usize, &Gate)| {
+        let of_objects = gate.objects.as_ref().and_then(|it| Query::of(it).err());
+        let of_objects = of_objects.map(|(field, problem)| (format!("objects.{field}"), problem));
+        let of_job = || Some(("job.spec".to_owned(), problem_of(gate.job.as_ref()?)?));
+        let (field, problem) = of_objects.or_else(of_job)?;
+        let field = format!("spec.rollout.gates[{index}].{field}");
+        let problem = format!("{field} is invalid: {}", printable(&problem));
+        Some((field, problem))
+    };
+    gates.iter().enumerate().filter_map(invalid).collect()
+}
+
+fn problem_of(job: &GateJob) -> Option<String> {
+    match serde_json::from_value::<JobSpec>(job.spec.clone()) {
+        Ok(spec) => (spec.template.spec.is_none_or(|it| it.containers.is_empty()))
+            .then(|| "it has no template.spec.containers".to_owned()),
+        Err(error) => Some(error.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_problem_names_its_gate_and_field() {
+        let objects = |kind: &str, expression: &str| json!({"name": "a", "objects": {"apiVersion": "v1", "kind": kind, "expression": expression}});
+        let job = |spec| json!({"name": "a", "job": {"namespace": "a", "spec": spec}});
+        let gates = json!([
+            objects("Pod", "status.phase == 'Running'"),
+            objects("Pod", "status.phase = 'Running'"),
+            objects("Secret", "true"),
+            job(json!({"template": {"spec": {"containers": [{"name": "a", "image": "a"}]}}})),
+            job(json!({"containers": [{"name": "a"}]})),
+            job(json!({"backoffLimit": "none"})),
+        ]);
+        let problems = invalid_fields(&serde_json::from_value::<Vec<Gate>>(gates).unwrap());
+        let expected = [
+            "spec.rollout.gates[1].objects.expression is invalid: line 1, column 14: syntax error",
+            "spec.rollout.gates[2].objects.kind is invalid: the status would reveal",
+            "spec.rollout.gates[4].job.spec is invalid: it has no template.spec.containers",
+            "spec.rollout.gates[5].job.spec is invalid: invalid type: string \"none\"",
+        ];
+        assert_eq!(problems.len(), expected.len(), "{problems:?}");
+        for ((_, problem), expected) in problems.iter().zip(expected) {
+            assert!(problem.starts_with(expected), "{problem}");
+        }
+    }
+}
