@@ -845,7 +845,7 @@ spec:
                       enabled: true
                       timeout: 300s
                       deleteEmptyDirData: true
-                    description: Settings for draining a worker before it is updated.
+                    description: Settings for draining a node before it is disrupted.
                     properties:
                       deleteEmptyDirData:
                         default: true
@@ -855,13 +855,74 @@ spec:
                         type: boolean
                       enabled:
                         default: true
-                        description: Whether workers are cordoned and drained.
+                        description: Whether nodes are cordoned and drained.
                         type: boolean
                       force:
                         description: >-
                           Whether to evict Pods that are not managed by a controller. Such Pods are not
                           recreated.
                         type: boolean
+                      onTimeout:
+                        description: |-
+                          Action to take when a drain exceeds its timeout. `Fail` stops the rollout, unless only volumes remain. `Wait`
+                          keeps the node cordoned until its Pods are evicted and its volumes are detached.
+                        enum:
+                        - Fail
+                        - Wait
+                        type: string
+                      skip:
+                        description: >-
+                          Pods that stay on a node during its update or restart. The removal of a machine
+                          still evicts them.
+                        items:
+                          description: Pods in one namespace.
+                          properties:
+                            namespace:
+                              description: Namespace of the Pods.
+                              type: string
+                            selector:
+                              description: Label selector for the Pods. Defaults to all Pods in the namespace.
+                              nullable: true
+                              properties:
+                                matchExpressions:
+                                  description: Label selector requirements. An object must meet all of them.
+                                  items:
+                                    properties:
+                                      key:
+                                        description: Label key that the requirement applies to.
+                                        minLength: 1
+                                        type: string
+                                      operator:
+                                        description: Relationship between the label and the values.
+                                        enum:
+                                        - In
+                                        - NotIn
+                                        - Exists
+                                        - DoesNotExist
+                                        type: string
+                                      values:
+                                        description: Values for In and NotIn; empty for Exists and DoesNotExist.
+                                        items:
+                                          type: string
+                                        type: array
+                                        x-kubernetes-list-type: atomic
+                                    required:
+                                    - key
+                                    - operator
+                                    type: object
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                matchLabels:
+                                  additionalProperties:
+                                    type: string
+                                  description: Labels that an object must have, each with exactly this value.
+                                  type: object
+                              type: object
+                              x-kubernetes-map-type: atomic
+                          required:
+                          - namespace
+                          type: object
+                        type: array
                       timeout:
                         default: 300s
                         description: Maximum duration of a drain.

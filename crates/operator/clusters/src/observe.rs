@@ -320,6 +320,7 @@ impl Observer {
             kubeconfig: &text,
             version: &version,
             detail,
+            skip: &observed.cluster.spec.rollout().drain.skip,
             distribution: observed
                 .cluster
                 .status

@@ -1,10 +1,11 @@
 //! Queries the API servers of workload clusters, and caches a client for each.
 //!
-//! - [`view`]: reads Nodes, Leases and Pods; [`etcd`]: infers the etcd members
+//! - [`view`]: reads Nodes and Leases; [`drains`]: the Pods and volumes of drained Nodes; [`etcd`]: infers the etcd members
 //! - [`evicted`]: follows the workloads that a drain moves
 //! - [`k0s`]: the objects that k0s keeps for its controllers
 //! - [`contact`]: tracks how long a cluster has been reachable or unreachable
 
+mod drains;
 mod etcd;
 mod evicted;
 pub(crate) mod k0s;
@@ -16,6 +17,7 @@ use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use kube::Client;
+use nico_api::kubernetes_cluster::PodSelection;
 use nico_distribution::Distribution;
 
 use crate::kubeconfig;
@@ -50,6 +52,8 @@ pub struct Query<'a> {
     pub version: &'a str,
     /// The amount of state to read.
     pub detail: Detail,
+    /// The Pods that drains skip.
+    pub skip: &'a [PodSelection],
     /// The cluster's distribution, if it is known.
     pub distribution: Option<Distribution>,
     /// Whether the status records that the cluster's state was unknown or stale. After a restart,

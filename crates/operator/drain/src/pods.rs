@@ -24,10 +24,25 @@ pub fn is_ready(pod: &Pod) -> bool {
 /// # Errors
 /// Those of the API.
 pub async fn to_move(client: &Client, node: &str) -> Result<Vec<DrainedPod>, kube::Error> {
+    moved(client, &on_node(client, node).await?).await
+}
+
+/// All Pods of a Node.
+///
+/// # Errors
+/// Those of the API.
+pub async fn on_node(client: &Client, node: &str) -> Result<Vec<Pod>, kube::Error> {
+    let of_node = ListParams::default().fields(&format!("spec.nodeName={node}"));
+    Ok(Api::<Pod>::all(client.clone()).list(&of_node).await?.items)
+}
+
+/// Those of the Pods that a drain has to move.
+///
+/// # Errors
+/// Those of the API.
+pub async fn moved(client: &Client, pods: &[Pod]) -> Result<Vec<DrainedPod>, kube::Error> {
     let budgets: Api<PodDisruptionBudget> = Api::all(client.clone());
     let budgets = budgets.list(&ListParams::default()).await?.items;
-    let of_node = ListParams::default().fields(&format!("spec.nodeName={node}"));
-    let pods = Api::<Pod>::all(client.clone()).list(&of_node).await?;
     let moved = pods.iter().filter(|pod| has_to_move(pod));
     Ok(moved.map(|pod| drained(pod, &budgets)).collect())
 }

@@ -1,5 +1,6 @@
 //! `KubernetesCluster`: a workload cluster that runs on Machines.
 
+mod drain;
 mod gates;
 mod history;
 mod restart;
@@ -9,12 +10,13 @@ mod status;
 use kube::ResourceExt;
 
 use crate::labels;
+pub use drain::{Drain, DrainTimeoutPolicy, PodSelection};
 pub use gates::{Gate, GateJob, GateObjects};
 pub use history::{HistoryEntry, HistoryResult, Rollback};
 pub use restart::{Before, CertificateStatus, RestartFailure, RestartRequest, RestartStatus};
 pub use spec::{
-    Drain, Endpoint, FailurePolicy, Flux, InstallMode, KubernetesCluster, KubernetesClusterSpec,
-    Plane, RolloutOrder, RolloutStrategy,
+    Endpoint, FailurePolicy, Flux, InstallMode, KubernetesCluster, KubernetesClusterSpec, Plane,
+    RolloutOrder, RolloutStrategy,
 };
 pub use status::{
     ApiServerStatus, BlockerStatus, Change, EtcdClusterStatus, EtcdMemberStatus,

@@ -7,6 +7,7 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::drain::Drain;
 use super::gates::Gate;
 use super::restart::Before;
 use super::status::KubernetesClusterStatus;
@@ -268,7 +269,7 @@ pub struct RolloutStrategy {
     #[serde(default = "default_max_unavailable")]
     #[schemars(schema_with = "crate::schema::number_or_percentage")]
     pub max_unavailable_workers: IntOrString,
-    /// Settings for draining a worker before it is updated.
+    /// Settings for draining a node before it is disrupted.
     #[serde(default)]
     pub drain: Drain,
     /// Maximum time for a node to become Ready after its update.
@@ -343,36 +344,6 @@ pub enum RolloutOrder {
     ControlPlaneFirst,
 }
 
-/// Settings for draining a worker before it is updated.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct Drain {
-    /// Whether workers are cordoned and drained.
-    #[serde(default = "default_true")]
-    pub enabled: bool,
-    /// Maximum duration of a drain.
-    #[serde(default = "default_drain_timeout")]
-    #[schemars(schema_with = "crate::schema::duration")]
-    pub timeout: Duration,
-    /// Whether to evict Pods that have `emptyDir` volumes. The data in those volumes is lost.
-    #[serde(default = "default_true")]
-    pub delete_empty_dir_data: bool,
-    /// Whether to evict Pods that are not managed by a controller. Such Pods are not recreated.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub force: bool,
-}
-
-impl Default for Drain {
-    fn default() -> Self {
-        Self {
-            enabled: true,
-            timeout: default_drain_timeout(),
-            delete_empty_dir_data: true,
-            force: false,
-        }
-    }
-}
-
 /// Action to take when the update of a node fails.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 pub enum FailurePolicy {
@@ -431,12 +402,4 @@ fn default_node_ready_timeout() -> Duration {
 
 fn default_min_healthy_time() -> Duration {
     Duration::from(std::time::Duration::from_secs(30))
-}
-
-fn default_drain_timeout() -> Duration {
-    Duration::from(std::time::Duration::from_secs(300))
-}
-
-fn default_true() -> bool {
-    true
 }

@@ -1,6 +1,6 @@
 //! The observed state of the workload cluster.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::jiff::Timestamp;
 
@@ -92,6 +92,10 @@ pub struct View {
     pub promoted_at: Option<Timestamp>,
     /// The Pods left to evict from each Node that is being drained, by Node name.
     pub draining: BTreeMap<String, Vec<DrainedPod>>,
+    /// The uids of the Pods on those Nodes that `drain.skip` selects.
+    pub skipped: BTreeSet<String>,
+    /// The PersistentVolumes that have yet to be detached from each Node whose Pods are evicted, by Node name.
+    pub attached: BTreeMap<String, BTreeSet<String>>,
     /// The API's message for each Pod whose last eviction was refused, by the Pod's uid.
     pub refused_evictions: BTreeMap<String, String>,
     /// The Pods that replace evicted ones, and have not started yet.

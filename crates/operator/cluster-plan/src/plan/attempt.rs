@@ -5,7 +5,7 @@
 //! NICO version that adds a field would change every hash and so retry every failed rollout.
 
 use kube::ResourceExt;
-use nico_api::kubernetes_cluster::{Revision, RolloutStrategy};
+use nico_api::kubernetes_cluster::{DrainTimeoutPolicy, Revision, RolloutStrategy};
 use nico_api::nixos_configuration::RebootPolicy;
 use nico_api::{KubernetesCluster, labels};
 use serde_json::{Value, json};
@@ -50,6 +50,12 @@ fn strategy(strategy: &RolloutStrategy) -> Value {
     });
     if strategy.drain.force {
         fields["drain"]["force"] = json!(true);
+    }
+    if strategy.drain.on_timeout != DrainTimeoutPolicy::Fail {
+        fields["drain"]["onTimeout"] = json!(strategy.drain.on_timeout);
+    }
+    if !strategy.drain.skip.is_empty() {
+        fields["drain"]["skip"] = json!(strategy.drain.skip);
     }
     if strategy.reboot != RebootPolicy::Never {
         fields["reboot"] = json!(strategy.reboot);

@@ -296,6 +296,8 @@ impl World {
                 .map(at),
             etcd_objects: objects.collect(),
             draining,
+            skipped: BTreeSet::new(),
+            attached: BTreeMap::new(),
             node_passwords: BTreeMap::new(),
             recovered_at,
         })

@@ -109,6 +109,9 @@ impl Subject<'_> {
             (Some(_), _) if self.cluster.is_paused() && is_idle => {
                 format!("the rollout of {target} is paused")
             }
+            (Some(_), _) if self.concern(ClusterReason::DrainBlocked).is_some() => {
+                format!("the rollout of {target} is stuck at a drain")
+            }
             (Some(_), _) if self.concern(ClusterReason::GateClosed).is_some() => {
                 format!("the rollout of {target} waits for a gate")
             }

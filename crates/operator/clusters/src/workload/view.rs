@@ -1,4 +1,4 @@
-//! Reads a workload cluster's Nodes, its API readiness, and the Pods that a drain must evict.
+//! Reads a workload cluster's Nodes and its API readiness, and collects the rest of its state.
 
 use std::collections::BTreeMap;
 
@@ -11,10 +11,9 @@ use kube::{Api, Client, ResourceExt};
 use nico_api::labels::{CORDONED, DRAINING_FOR, DRAINING_SINCE};
 use nico_distribution::Distribution;
 
-use crate::examinations::is_test_pod;
 use crate::observed::{Drain, Node, View};
 
-use super::{Detail, Query, etcd, k0s};
+use super::{Detail, Query, drains, etcd, k0s};
 
 /// Reads the state that `query` requests.
 pub(super) async fn read(client: &Client, query: &Query<'_>) -> Result<View, kube::Error> {
@@ -42,10 +41,8 @@ pub(super) async fn read(client: &Client, query: &Query<'_>) -> Result<View, kub
         {
             view.node_passwords = node_passwords(client, suffix).await?;
         }
-        for node in view.nodes.iter().filter(|node| node.drain.is_some()) {
-            let mut pods = nico_drain::pods::to_move(client, &node.name).await?;
-            pods.retain(|pod| !is_test_pod(&pod.namespace, &pod.name));
-            view.draining.insert(node.name.clone(), pods);
+        for node in list.iter().filter(|it| summary(it).drain.is_some()) {
+            drains::read(client, &node.name_any(), query.skip, &mut view).await?;
         }
     }
     Ok(view)

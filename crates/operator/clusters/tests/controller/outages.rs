@@ -16,6 +16,7 @@ async fn the_start_of_an_outage_and_the_time_of_recovery_are_recorded() {
     let server = cluster.embedded().unwrap();
     let workloads = Workloads::default();
     let request = Query {
+        skip: &[],
         uid: "uid",
         kubeconfig: cluster.kubeconfig(),
         version: "1",
@@ -52,6 +53,7 @@ async fn the_start_of_an_outage_and_the_time_of_recovery_are_recorded() {
     // A restarted operator knows of the outage only from the status.
     for (was_state_unknown, expected) in [(true, Some(at(90))), (false, None)] {
         let request = Query {
+            skip: &[],
             was_state_unknown,
             ..request
         };

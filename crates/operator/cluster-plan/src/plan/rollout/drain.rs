@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use nico_api::kubernetes_cluster::Change;
+use nico_api::kubernetes_cluster::{Change, DrainTimeoutPolicy};
 use nico_drain::{Policy, Remaining};
 
 use crate::action::Action;
-use crate::observed::Node;
+use crate::observed::{DrainedPod, Node};
+use crate::plan::certificates::Urgency;
 use crate::plan::health_check::has_elapsed;
 use crate::plan::readiness::MachineState;
 use crate::role::Role;
@@ -50,7 +51,7 @@ pub(super) fn begin(
     (input.strategy.drain.enabled && is_disturbed && has_destination).then_some(Move::Act(drain))
 }
 
-/// The Pods that remain to be evicted; `None` while they have not been listed. The drain of a Node that
+/// The Pods and volumes that remain; `None` while they have not been listed. The drain of a Node that
 /// has gone down counts as complete. So does that of a node that needs repair while the API is unreachable.
 pub(super) fn remaining(input: &RolloutInput<'_>, machine: &MachineState) -> Option<Remaining> {
     let Some(view) = input.workload.view() else {
@@ -68,8 +69,41 @@ pub(super) fn remaining(input: &RolloutInput<'_>, machine: &MachineState) -> Opt
             "rollout.drain.deleteEmptyDirData",
         ),
     };
-    let pods = Remaining::of(view.draining.get(&node.name)?, policy);
-    Some(pods.with_refusals(&view.refused_evictions))
+    let mut pods = view.draining.get(&node.name)?.clone();
+    pods.retain(|it| machine.departure.is_some() || !view.skipped.contains(&it.uid));
+    let mut remaining = Remaining::of(&pods, policy).with_refusals(&view.refused_evictions);
+    // The other Pods keep running while one cannot be evicted, because they might have no other Node.
+    if pods
+        .iter()
+        .any(|it| !goes_last(it) && Remaining::of(std::slice::from_ref(it), policy).is_blocked)
+    {
+        remaining.evict.clear();
+    }
+    if pods.is_empty() && !has_timed_out(input, machine) {
+        let volumes = view.attached.get(&node.name).into_iter().flatten();
+        remaining
+            .waiting
+            .extend(volumes.map(|it| format!("the volume {it} is still attached")));
+    }
+    remaining.is_blocked |= is_overdue(input, machine) && !remaining.waiting.is_empty();
+    Some(remaining)
+}
+
+/// Whether the Pod's budget may be waiting for the other evictions. Longhorn protects its instance managers until
+/// the volumes of the Node are detached.
+fn goes_last(pod: &DrainedPod) -> bool {
+    pod.name.starts_with("instance-manager-")
+}
+
+/// Whether the drain is not waited for any longer. It blocks the restarts of other nodes, so it has to end before
+/// their certificates expire.
+fn has_timed_out(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
+    let is_urgent = input
+        .restarts
+        .values()
+        .any(|it| it.urgency == Urgency::Urgent);
+    is_overdue(input, machine)
+        && (input.strategy.drain.on_timeout == DrainTimeoutPolicy::Fail || is_urgent)
 }
 
 /// Whether the drain has lasted for `drain.timeout`.
@@ -81,7 +115,7 @@ pub(super) fn is_overdue(input: &RolloutInput<'_>, machine: &MachineState) -> bo
 /// The message for a drain that has exceeded its timeout.
 pub(super) fn failure(input: &RolloutInput<'_>, machine: &MachineState) -> Option<String> {
     let pods =
-        remaining(input, machine).filter(|it| !it.is_empty() && is_overdue(input, machine))?;
+        remaining(input, machine).filter(|it| !it.is_empty() && has_timed_out(input, machine))?;
     let seconds = Duration::from(input.strategy.drain.timeout).as_secs();
     Some(format!("not drained after {seconds} s: {pods}"))
 }

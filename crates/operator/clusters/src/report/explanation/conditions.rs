@@ -2,7 +2,7 @@
 
 use nico_api::explanation::{Level, Notice};
 use nico_api::kubernetes_cluster::conditions::{MACHINES_SELECTED, SOURCE_RESOLVED};
-use nico_api::kubernetes_cluster::{BlockerStatus, Phase};
+use nico_api::kubernetes_cluster::{BlockerStatus, Change, Phase};
 use nico_api::reason::{BlockerClass, BlockerReason, ClusterReason as Reason};
 
 use super::Subject;
@@ -94,7 +94,17 @@ fn notice(subject: &Subject<'_>, concern: &Concern, of_machines: &[Notice]) -> O
             let blocker = blocker(subject, |it| it == BlockerReason::DrainBlocked)?;
             let (_, cause) = blocker.message.split_once(": ")?;
             let what = format!("the drain of {} is blocked", blocker.machine.as_ref()?);
-            let next_step = "Add replicas, relax the PodDisruptionBudget, or move the Pod yourself. NICO keeps trying.";
+            let next_step = match blocker.change {
+                _ if cause.starts_with("the volume") => {
+                    "Check the volume's CSI driver. NICO keeps waiting."
+                }
+                Change::Remove => {
+                    "Add replicas, relax the PodDisruptionBudget, or move the Pod yourself. NICO keeps trying."
+                }
+                _ => {
+                    "Add replicas, relax the PodDisruptionBudget, or list the Pod in `rollout.drain.skip`. NICO keeps trying."
+                }
+            };
             Some(Notice {
                 commit: report.target().map(str::to_owned),
                 machines: Vec::from_iter(blocker.machine.clone()),

@@ -104,7 +104,9 @@ fn of_change(subject: &Subject<'_>, mut group: Group<'_, &Failure>) -> Notice {
         _ if !has_stopped => {
             "NICO retries by itself. If the cause is in the flake, push a fix.".to_owned()
         }
-        Stage::Drain => format!("Let the Pods be evicted, and then retry with {retry}."),
+        Stage::Drain => format!(
+            "Let the Pods be evicted, and then retry with {retry}. To wait for them instead, set `rollout.drain.onTimeout: Wait`."
+        ),
         Stage::Activate | Stage::Verify if can_roll_back => {
             format!(
                 "Push a fix, return to the last good commit with {undo}, or retry with {retry}."

@@ -180,3 +180,81 @@ fn exactly_one_of_two_drained_control_planes_is_updated() {
         assert_eq!(case.moves(), [expected], "{second}, {third}");
     }
 }
+
+/// A worker whose drain began `seconds` ago, and whose Pods are protected by a budget if their name ends with `!`.
+fn drained_since(seconds: i64, pods: &[&str]) -> Case {
+    let mut case = Case::of(&["cp-01 current ready", "w-01 draining ready"]).drained();
+    let pod = |name: &&str| DrainedPod {
+        uid: (*name).to_owned(),
+        held_by: name.ends_with('!').then(|| "budget".to_owned()),
+        ..pod(name)
+    };
+    case.view()
+        .draining
+        .insert("w-01".to_owned(), pods.iter().map(pod).collect());
+    case.members[1]
+        .observed_node
+        .as_mut()
+        .unwrap()
+        .drain
+        .as_mut()
+        .unwrap()
+        .since = at(NOW - seconds);
+    case
+}
+
+fn waiting(mut case: Case) -> Case {
+    case.strategy.drain.on_timeout = nico_api::kubernetes_cluster::DrainTimeoutPolicy::Wait;
+    case
+}
+
+#[test]
+fn no_pod_is_evicted_while_a_budget_protects_another_unless_that_one_waits_for_the_others() {
+    assert_eq!(drained_since(1, &["web", "db!"]).moves(), NOTHING);
+    assert_eq!(
+        drained_since(1, &["web", "instance-manager-1!"]).moves(),
+        ["evict w-01"]
+    );
+}
+
+#[test]
+fn a_blocked_drain_is_waited_for_on_request_until_certificates_are_about_to_expire() {
+    let case = waiting(drained_since(9000, &["db!"]));
+    assert_eq!(
+        (case.moves(), case.step().state),
+        (vec![], State::DrainBlocked)
+    );
+    let case = case.restarting(&["cp-01"], crate::plan::certificates::Urgency::Urgent);
+    assert!(case.moves().contains(&"record failure of w-01".to_owned()));
+}
+
+#[test]
+fn a_skipped_pod_stays_unless_its_machine_leaves() {
+    let mut case = drained_since(1, &["db!"]);
+    case.view().skipped.insert("db!".to_owned());
+    assert_eq!(case.moves(), ["activate w-01"]);
+    case.members.pop();
+    let case = case.leaving(&["w-01 draining ready"]);
+    assert_eq!(case.reasons(), [BlockerReason::DrainBlocked]);
+}
+
+#[test]
+fn volumes_are_waited_for_until_the_timeout() {
+    let attached = |seconds| {
+        let mut case = drained_since(seconds, &[]);
+        case.view()
+            .attached
+            .insert("w-01".to_owned(), ["pvc-1".to_owned()].into());
+        case
+    };
+    assert_eq!(
+        attached(299).waits_for(),
+        "draining w-01: the volume pvc-1 is still attached"
+    );
+    assert_eq!(attached(299).reasons(), [BlockerReason::Draining]);
+    assert_eq!(attached(300).moves(), ["activate w-01"]);
+    assert_eq!(
+        waiting(attached(300)).reasons(),
+        [BlockerReason::DrainBlocked]
+    );
+}
