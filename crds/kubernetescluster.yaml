@@ -677,6 +677,64 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                     x-kubernetes-list-type: map
+                  maintenance:
+                    description: >-
+                      Maintenance windows, outside which the disruption of a healthy node does not
+                      begin.
+                    nullable: true
+                    properties:
+                      scope:
+                        default: All
+                        description: |-
+                          Changes that wait for a window. With `Reboots`, other changes go out at once, and the reboots that they need
+                          follow in a window.
+                        enum:
+                        - All
+                        - Reboots
+                        type: string
+                      timeZone:
+                        description: IANA name of the time zone of the windows, such as `Europe/Berlin` or `UTC`.
+                        type: string
+                      windows:
+                        description: The windows. One of them has to be open.
+                        items:
+                          description: A period that repeats every week.
+                          properties:
+                            days:
+                              description: Days on which the window opens. Defaults to every day.
+                              items:
+                                description: A day of the week.
+                                enum:
+                                - Monday
+                                - Tuesday
+                                - Wednesday
+                                - Thursday
+                                - Friday
+                                - Saturday
+                                - Sunday
+                                type: string
+                              type: array
+                            end:
+                              description: >-
+                                Time at which the window closes. Unless it is later than `start`, it is on the
+                                next day.
+                              pattern: ^(([01]?[0-9]|2[0-3]):[0-5][0-9]|24:00)$
+                              type: string
+                            start:
+                              description: Time at which the window opens, such as `22:00`.
+                              pattern: ^([01]?[0-9]|2[0-3]):[0-5][0-9]$
+                              type: string
+                          required:
+                          - end
+                          - start
+                          type: object
+                        maxItems: 32
+                        minItems: 1
+                        type: array
+                    required:
+                    - timeZone
+                    - windows
+                    type: object
                   maxUnavailableWorkers:
                     default: 1
                     description: |-

@@ -123,6 +123,7 @@ enum Command {
     Reconcile(clusters::reconcile::Arguments),
     History(clusters::history::Arguments),
     Rollback(clusters::rollback::Arguments),
+    Override(clusters::override_windows::Arguments),
     Restart(clusters::restart::Arguments),
     RotateToken(clusters::rotate_token::Arguments),
     Etcd(Box<etcd::Arguments>),
@@ -233,6 +234,9 @@ pub fn nico() -> ExitCode {
         Command::Reconcile(arguments) => block_on(clusters::reconcile::run(arguments)).map(done),
         Command::History(arguments) => block_on(clusters::history::run(arguments)).map(done),
         Command::Rollback(arguments) => block_on(clusters::rollback::run(arguments)).map(done),
+        Command::Override(arguments) => {
+            block_on(clusters::override_windows::run(arguments)).map(done)
+        }
         Command::Restart(arguments) => block_on(clusters::restart::run(arguments)).map(done),
         Command::RotateToken(arguments) => {
             block_on(clusters::rotate_token::run(arguments)).map(done)

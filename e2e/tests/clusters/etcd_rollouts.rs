@@ -6,6 +6,7 @@ mod etcd;
 mod manual_changes;
 mod outage;
 mod preview;
+mod reboots;
 mod restore;
 mod token;
 mod unhealthy;

@@ -3,6 +3,7 @@
 pub(crate) mod adopt;
 pub(crate) mod delete;
 pub(crate) mod history;
+pub(crate) mod override_windows;
 pub(crate) mod pause;
 pub(crate) mod reconcile;
 pub(crate) mod release;

@@ -4,9 +4,9 @@ use anyhow::ensure;
 use clap::Args;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use nico_api::kubernetes_cluster::RestartRequest;
+use nico_api::kubernetes_cluster::{MaintenanceScope, RestartRequest};
 use nico_api::{KubernetesCluster, labels};
-use nico_clusters::plan::restart;
+use nico_clusters::plan::{restart, window};
 use nico_enrolment::edits;
 use serde_json::json;
 
@@ -116,6 +116,14 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     if cluster.is_paused() {
         consequences.push(format!(
             "The cluster is paused, so the {noun} waits for `nico resume {name}`."
+        ));
+    }
+    if let Some(closed) = window::closed(&cluster, Timestamp::now())
+        && (arguments.reboot || closed.scope == MaintenanceScope::All)
+    {
+        consequences.push(format!(
+            "The {noun} has to wait: {}. `nico override {name}` lets it begin now.",
+            closed.message
         ));
     }
     announce(&consequences, &format!("Start the {noun}?"), arguments.yes)?;

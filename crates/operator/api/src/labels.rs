@@ -129,6 +129,9 @@ pub const ROLLBACK: &str = "nico.homystack.com/rollback";
 /// a cluster has created: the restart to which it belongs.
 pub const RESTART: &str = "nico.homystack.com/restart";
 
+/// Annotation on a KubernetesCluster: the override of its maintenance windows that `nico override` requested, as JSON.
+pub const OVERRIDE: &str = "nico.homystack.com/override";
+
 /// Annotation with the value `true` on a NixosConfiguration that is being deleted: completes the
 /// deletion without changing the host.
 pub const FORCE_REMOVE: &str = "nio.homystack.com/force-remove";

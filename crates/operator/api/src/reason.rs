@@ -189,6 +189,7 @@ reasons! {
         Staging = "The desired revision is being evaluated, built and copied to every machine; no node has been changed yet.",
         Updating = "Nodes are being updated.",
         DrainBlocked = "Pods cannot be evicted from the node that is next to be updated.",
+        OutsideWindow = "The desired revision is staged, and waits for a maintenance window.",
         GateClosed = "No node is updated, because one of `rollout.gates` is closed.",
         ClusterNotHealthy = "The cluster cannot tolerate the loss of another node.",
         VersionChangeRefused = "NICO does not roll out this change of the Kubernetes version automatically.",
@@ -230,6 +231,7 @@ reasons! {
         MaxUnavailable = "The number of unavailable workers has reached `rollout.maxUnavailableWorkers`.",
         VersionSkew = "A control plane node must be upgraded before a machine with a newer Kubernetes version can join.",
         BackupFirst = "etcd has to be backed up before a control plane node gets a newer Kubernetes version.",
+        OutsideWindow = "None of the windows in `rollout.maintenance` is open.",
         GateCheck = "One of `rollout.gates` is being checked, or `rollout.soakTime` has not passed yet.",
         GateClosed = "One of `rollout.gates` is closed.",
         Draining = "Pods are being evicted from the node, or its volumes are being detached.",
@@ -246,7 +248,7 @@ reasons! {
 /// depend on the class, and keep no lists of reasons.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BlockerClass {
-    /// The change waits for its turn, its drain, a gate or a user.
+    /// The change waits for its turn, its drain, a window, a gate or a user.
     Waiting,
     /// The change waits until the cluster is healthy again.
     Unhealthy,
@@ -268,6 +270,7 @@ impl BlockerReason {
             | Self::EtcdMemberInUse
             | Self::VersionSkew
             | Self::BackupFirst
+            | Self::OutsideWindow
             | Self::GateCheck
             | Self::GateClosed
             | Self::Draining

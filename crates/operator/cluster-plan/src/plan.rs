@@ -20,6 +20,7 @@
 //! - [`rollout`]: the next steps of a rollout; [`annotations`]: the annotations that store a rollout's
 //!   progress; [`attempt`]: the hash that identifies a rollout; [`durations`]: how long an update took
 //! - [`restart`]: the machines that need a restart; `certificates`: those whose certificates are due
+//! - [`window`]: whether a maintenance window is open; `reboots`: the updates that may reboot their machine
 //! - [`rollback`]: the pin to an earlier commit
 //! - `backups`: when etcd is backed up; `restore`: the cluster's part in a restore
 //! - [`deletion`]: the deletion of a cluster; `recreation`: configurations that someone else has deleted
@@ -64,6 +65,7 @@ mod operations;
 mod progress;
 pub mod queries;
 pub mod readiness;
+mod reboots;
 mod recreation;
 pub mod renewal;
 mod requeue;
@@ -77,6 +79,7 @@ pub mod selection;
 pub mod status;
 pub mod topology;
 mod version;
+pub mod window;
 
 use std::time::Duration;
 

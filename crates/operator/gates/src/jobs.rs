@@ -138,7 +138,9 @@ pub(crate) async fn check(
     let api: Api<Job> = Api::namespaced(check.client.clone(), &job.namespace);
     let failed =
         |verb: &'static str| move |error| format!("cannot {verb} its Job: {}", cause(&error));
-    let hash = content_hash(&json!([check.round, gate]).to_string());
+    let mut inputs = json!([check.round, gate]);
+    inputs.sort_all_objects();
+    let hash = content_hash(&inputs.to_string());
     let round = &hash[hash.len() - 8..];
     let of_gate = ListParams::default().labels(&format!("{}={}", labels::GATE, gate.name));
     let jobs = api.list(&of_gate).await.map_err(failed("read"))?.items;

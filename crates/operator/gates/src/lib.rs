@@ -2,7 +2,7 @@
 //!
 //! - `objects`: gates that evaluate an expression
 //! - `jobs`: gates that run a Job
-//! - `validation`: the errors in a gate that a CRD cannot find
+//! - `validation`: the errors in `spec.rollout` that a CRD cannot find
 
 mod jobs;
 mod objects;

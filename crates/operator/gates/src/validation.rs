@@ -1,13 +1,14 @@
-//! Finds the errors in gates that the schema of the CRD cannot express.
+//! Finds the errors in gates and maintenance windows that the schema of the CRD cannot express.
 
 use k8s_openapi::api::batch::v1::JobSpec;
-use nico_api::kubernetes_cluster::{Gate, GateJob};
+use nico_api::kubernetes_cluster::{Gate, GateJob, RolloutStrategy};
+use nico_cluster_plan::plan::window;
 use nico_terminal::text::printable;
 
 use crate::objects::Query;
 
 /// Returns the path of each invalid field, and a description of its problem that starts with that path.
-pub fn invalid_fields(gates: &[Gate]) -> Vec<(String, String)> {
+pub fn invalid_fields(strategy: &RolloutStrategy) -> Vec<(String, String)> {
     let invalid = |(index, gate): (usize, &Gate)| {
         let of_objects = gate.objects.as_ref().and_then(|it| Query::of(it).err());
         let of_objects = of_objects.map(|(field, problem)| (format!("objects.{field}"), problem));
@@ -17,7 +18,12 @@ pub fn invalid_fields(gates: &[Gate]) -> Vec<(String, String)> {
         let problem = format!("{field} is invalid: {}", printable(&problem));
         Some((field, problem))
     };
-    gates.iter().enumerate().filter_map(invalid).collect()
+    let schedule = strategy
+        .maintenance
+        .as_ref()
+        .and_then(window::invalid_field);
+    let gates = strategy.gates.iter().enumerate();
+    gates.filter_map(invalid).chain(schedule).collect()
 }
 
 fn problem_of(job: &GateJob) -> Option<String> {
@@ -46,12 +52,18 @@ mod tests {
             job(json!({"containers": [{"name": "a"}]})),
             job(json!({"backoffLimit": "none"})),
         ]);
-        let problems = invalid_fields(&serde_json::from_value::<Vec<Gate>>(gates).unwrap());
+        let problems = invalid_fields(
+            &serde_json::from_value(
+                json!({"gates": gates, "maintenance": {"timeZone": "CEST", "windows": []}}),
+            )
+            .unwrap(),
+        );
         let expected = [
             "spec.rollout.gates[1].objects.expression is invalid: line 1, column 14: syntax error",
             "spec.rollout.gates[2].objects.kind is invalid: the status would reveal",
             "spec.rollout.gates[4].job.spec is invalid: it has no template.spec.containers",
             "spec.rollout.gates[5].job.spec is invalid: invalid type: string \"none\"",
+            "spec.rollout.maintenance.timeZone is \"CEST\"",
         ];
         assert_eq!(problems.len(), expected.len(), "{problems:?}");
         for ((_, problem), expected) in problems.iter().zip(expected) {

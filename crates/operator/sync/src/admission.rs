@@ -33,11 +33,12 @@ const SERVER_METADATA: [&str; 10] = [
 ];
 
 /// Labels and annotations that controllers and commands write.
-const RESERVED: [&str; 13] = [
+const RESERVED: [&str; 14] = [
     labels::ADOPTION_CONFIRMED,
     labels::CLUSTER,
     labels::CLUSTER_UID,
     labels::COPY_OF,
+    labels::OVERRIDE,
     labels::RECONCILE_AT,
     labels::RESTART,
     labels::ROLE,

@@ -3,16 +3,19 @@
 mod drain;
 mod gates;
 mod history;
+mod maintenance;
 mod restart;
 mod spec;
 mod status;
 
+use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 
 use crate::labels;
 pub use drain::{Drain, DrainTimeoutPolicy, PodSelection};
 pub use gates::{Gate, GateJob, GateObjects};
 pub use history::{HistoryEntry, HistoryResult, Rollback};
+pub use maintenance::{Day, Maintenance, MaintenanceScope, Override, Window};
 pub use restart::{Before, CertificateStatus, RestartFailure, RestartRequest, RestartStatus};
 pub use spec::{
     Endpoint, FailurePolicy, Flux, InstallMode, KubernetesCluster, KubernetesClusterSpec, Plane,
@@ -24,6 +27,13 @@ pub use status::{
 };
 
 impl KubernetesCluster {
+    /// The override in the annotation [`labels::OVERRIDE`], unless it has ended.
+    pub fn active_override(&self, now: Timestamp) -> Option<Override> {
+        let request: Override =
+            serde_json::from_str(self.annotations().get(labels::OVERRIDE)?).ok()?;
+        (now < request.until).then_some(request)
+    }
+
     /// Whether `spec.paused` or the annotation [`labels::PAUSED`] is set.
     pub fn is_paused(&self) -> bool {
         let annotation = self.annotations().get(labels::PAUSED);

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::drain::Drain;
 use super::gates::Gate;
+use super::maintenance::Maintenance;
 use super::restart::Before;
 use super::status::KubernetesClusterStatus;
 use crate::etcd_backup::BackupPolicy;
@@ -305,6 +306,9 @@ pub struct RolloutStrategy {
     /// not rebooted.
     #[serde(default, skip_serializing_if = "is_never")]
     pub reboot: RebootPolicy,
+    /// Maintenance windows, outside which the disruption of a healthy node does not begin.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub maintenance: Option<Maintenance>,
     /// Deadlines before which nodes are restarted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<Before>,
@@ -323,6 +327,7 @@ impl Default for RolloutStrategy {
             soak_time: None,
             on_failure: FailurePolicy::default(),
             reboot: RebootPolicy::default(),
+            maintenance: None,
             before: None,
         }
     }

@@ -1,6 +1,7 @@
 //! Assesses a cluster: its machines, their state, and the next steps of its rollout.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
@@ -24,7 +25,7 @@ use super::topology::Topology;
 
 use super::{
     adoption, attempt, backups, cluster_init, configuration, history, installation, readiness,
-    restart, restore, rollback, rollout, selection, topology,
+    reboots, restart, restore, rollback, rollout, selection, topology, window,
 };
 
 /// The planner's conclusions about a cluster that is not being deleted.
@@ -76,6 +77,8 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
 
     let adoption = adoption::verify(inventory, &selection, &roles);
     let is_adopted = observed.cluster.spec.adopted;
+    let strategy = observed.cluster.spec.rollout();
+    let closed_window = window::closed(&observed.cluster, now);
     let mut blocked = BTreeMap::new();
     let mut desired = BTreeMap::new();
     for (name, role) in &roles {
@@ -98,7 +101,14 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
                 full_install,
                 existing,
             };
-            let configuration = desired_state.configuration(&observed.cluster, &member);
+            let mut configuration = desired_state.configuration(&observed.cluster, &member);
+            if reboots::are_confined(&strategy) {
+                reboots::confine(
+                    &mut configuration.spec,
+                    inventory.get(name),
+                    closed_window.is_none(),
+                );
+            }
             desired.insert(name.clone(), configuration);
         }
     }
@@ -112,7 +122,10 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         .iter()
         .cloned()
         .partition(|member| blocked.contains_key(&member.machine));
-    let strategy = observed.cluster.spec.rollout();
+    let skips_gates = observed
+        .cluster
+        .active_override(now)
+        .is_some_and(|it| it.gates);
     let target = match &desired_state {
         Some(desired_state) => Some(desired_state.revision()),
         None => history::last_target(observed),
@@ -152,8 +165,9 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         requested: &Vec::from_iter(observed.operations.iter().filter(is_requested)),
         restarts: &restarts,
         strategy: &strategy,
-        gates: &strategy.gates,
-        soak_time: strategy.soak_time.map(Into::into).unwrap_or_default(),
+        gates: if skips_gates { &[] } else { &strategy.gates },
+        soak_time: (strategy.soak_time.filter(|_| !skips_gates)).map_or(Duration::ZERO, Into::into),
+        closed_window: closed_window.as_ref(),
         attempt: &attempt::of(&observed.cluster, target.as_ref()),
         is_resolved: desired_state.is_some(),
         is_new_revision: deployed.is_some() && deployed != target,

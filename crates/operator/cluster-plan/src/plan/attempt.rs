@@ -65,6 +65,8 @@ fn strategy(strategy: &RolloutStrategy) -> Value {
     }
     if !strategy.gates.is_empty() {
         fields["gates"] = json!(strategy.gates);
+        // The order of the fields in a Job's spec depends on how the cluster was read.
+        fields["gates"].sort_all_objects();
     }
     fields
 }
@@ -100,5 +102,21 @@ mod tests {
             cluster.spec.rollout = serde_json::from_value(rollout.clone()).unwrap();
             assert_eq!(of(&cluster, Some(&target)), expected, "{rollout}");
         }
+    }
+
+    #[test]
+    fn the_order_of_the_fields_of_a_job_does_not_count() {
+        let hashed = |spec| {
+            let gates = json!({"gates": [{"name": "a", "job": {"namespace": "a", "spec": spec}}]});
+            strategy(&serde_json::from_value(gates).unwrap()).to_string()
+        };
+        assert_eq!(
+            hashed(json!({"a": 1, "b": 2})),
+            hashed(json!({"b": 2, "a": 1}))
+        );
+        assert_ne!(
+            hashed(json!({"a": 1, "b": 2})),
+            hashed(json!({"a": 2, "b": 1}))
+        );
     }
 }

@@ -3,7 +3,7 @@
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::Change;
-use nico_api::machine_operation::OperationPhase;
+use nico_api::machine_operation::{OperationPhase, OperationType};
 use nico_api::{MachineOperation, labels};
 use nico_etcd::MemberId;
 
@@ -20,6 +20,8 @@ pub struct Operation {
     pub version: String,
     /// The etcd member that the operation removes; `None` for a reboot or a restart.
     pub etcd_member: Option<MemberId>,
+    /// Whether the operation reboots the host.
+    pub reboots: bool,
     /// Whether the operation has been approved.
     pub is_approved: bool,
     /// The expiry of the approval's permit; `None` for a user's own approval.
@@ -70,6 +72,7 @@ impl Operation {
         (operation.spec.type_.is_disruptive() || etcd_member.is_some()).then(|| Self {
             version: operation.resource_version().unwrap_or_default(),
             etcd_member,
+            reboots: operation.spec.type_ == OperationType::Reboot,
             permit_expires: labels::permit_expiry(operation),
             has_started: operation.phase() != OperationPhase::Pending,
             name: operation.name_any(),

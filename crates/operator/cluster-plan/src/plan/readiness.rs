@@ -24,6 +24,8 @@ use super::join::JoinState;
 use super::leaving::Departure;
 use super::node_state::node_state;
 use super::progress::state_of;
+use super::reboots;
+use super::revision::may_reboot;
 use super::version::Version;
 
 pub use super::disk::EmptyDisk;
@@ -75,6 +77,10 @@ pub struct MachineState {
     pub has_old_token: bool,
     /// Whether the machine needs a reboot to start running the applied system.
     pub awaits_reboot: bool,
+    /// Whether the machine's next activation may reboot it.
+    pub may_reboot: bool,
+    /// Whether the machine needs a reboot that its configuration does not allow.
+    pub has_deferred_reboot: bool,
     /// The state of the machine's host.
     pub host: Host,
     /// The progress of the join, if the host needs credentials for it.
@@ -333,7 +339,12 @@ pub fn machine_state(
     let (observed, view) = (inventory.observed, inventory.get(machine));
     let existing = view.configuration;
     let updated = match (existing, desired) {
-        (Some(existing), Some(desired)) => is_same_revision(&existing.spec, &desired.spec),
+        (Some(existing), Some(desired)) => {
+            // A staged reboot is withdrawn when its window closes.
+            let is_withdrawn =
+                existing.spec.hold && may_reboot(&existing.spec) && !may_reboot(&desired.spec);
+            is_same_revision(&existing.spec, &desired.spec) && !is_withdrawn
+        }
         (existing, _) => existing.is_some(),
     };
     let annotations = existing.map(RolloutAnnotations::of).unwrap_or_default();
@@ -375,6 +386,8 @@ pub fn machine_state(
         is_on_hold: existing.is_some_and(|existing| existing.spec.hold),
         observed_node: view.node.cloned(),
         awaits_reboot: status.is_some_and(|status| status.running_system_path.is_some()),
+        may_reboot: desired.is_some_and(|it| may_reboot(&it.spec)),
+        has_deferred_reboot: reboots::is_deferred(view),
         host: Host::of(inventory, machine, &evidence),
         operations: view
             .operations

@@ -50,7 +50,7 @@ pub(super) fn requeue_after(
         nico_api::kubernetes_cluster::conditions::READY,
     );
     let is_waited_for = |blocked: &rollout::Blocked| match blocked.blocker.reason() {
-        BlockerReason::Paused | BlockerReason::GateClosed => false,
+        BlockerReason::Paused | BlockerReason::OutsideWindow | BlockerReason::GateClosed => false,
         BlockerReason::GateCheck => true,
         other => {
             other.class() == BlockerClass::ChangingMembership || blocked.change == Change::Reboot

@@ -32,13 +32,15 @@ pub fn is_same_revision(
     let files = |spec: &NixosConfigurationSpec| -> Vec<AdditionalFile> {
         spec.additional_files.iter().map(comparable_file).collect()
     };
-    let may_reboot = |spec: &NixosConfigurationSpec| {
-        let activation = spec.activation.as_ref();
-        activation.is_some_and(|activation| activation.reboot != RebootPolicy::Never)
-    };
     (may_reboot(existing) || !may_reboot(desired))
         && comparable(existing) == comparable(desired)
         && (files(existing) == files(&with_existing_secret_names(existing, desired)))
+}
+
+/// Whether the activation of a spec may reboot its machine.
+pub(super) fn may_reboot(spec: &NixosConfigurationSpec) -> bool {
+    let activation = spec.activation.as_ref();
+    activation.is_some_and(|activation| activation.reboot != RebootPolicy::Never)
 }
 
 /// Returns `desired` with each Secret name replaced by the corresponding name in `existing`, provided

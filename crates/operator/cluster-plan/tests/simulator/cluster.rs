@@ -43,6 +43,8 @@ pub(crate) struct Cluster {
     pub(crate) is_gone: bool,
     /// Whether the operator cannot reach the endpoint, whatever the state of the cluster.
     pub(crate) is_partitioned: bool,
+    /// Whether something other than a node keeps the gate closed.
+    pub(crate) is_degraded: bool,
     pub(crate) etcd: Etcd,
     /// The member ID in each `EtcdMember` object of k0s.
     pub(crate) etcd_objects: BTreeMap<MachineName, u64>,
@@ -128,6 +130,7 @@ impl Cluster {
             operator: Operator::default(),
             is_gone: false,
             is_partitioned: false,
+            is_degraded: false,
             etcd: Etcd::of_cluster(number),
             etcd_objects: BTreeMap::new(),
             decisions: BTreeMap::new(),

@@ -35,10 +35,15 @@ pub(crate) enum Situation {
     RolledBackLate,
     RestartContinued,
     CertificatesRenewed,
+    RolledBackByGate,
+    WaitedForGate,
+    WaitedForWindow,
+    FinishedAfterWindow,
+    RebootDeferred,
 }
 
 impl Situation {
-    const ALL: [Self; 30] = [
+    const ALL: [Self; 35] = [
         Self::ControlPlaneUpdated,
         Self::WorkerUpdated,
         Self::RepairedDuringDrain,
@@ -69,6 +74,11 @@ impl Situation {
         Self::RolledBackLate,
         Self::RestartContinued,
         Self::CertificatesRenewed,
+        Self::RolledBackByGate,
+        Self::WaitedForGate,
+        Self::WaitedForWindow,
+        Self::FinishedAfterWindow,
+        Self::RebootDeferred,
     ];
 }
 

@@ -300,6 +300,8 @@ pub(crate) enum Component {
     Daemon,
     /// The volumes of Pods, which no health check covers.
     Mounts,
+    /// An application, which only a gate covers.
+    Workload,
 }
 
 impl Quality {

@@ -8,6 +8,7 @@
 //! - [`joins`]: joins with credentials
 //! - [`departures`]: leaving machines
 //! - [`upkeep`]: restarts and certificates
+//! - [`waits`]: maintenance windows and gates
 //! - [`final_state`]: the final state, once the faults have stopped
 
 mod control_planes;
@@ -19,6 +20,7 @@ mod joins;
 mod progress;
 mod safety;
 mod upkeep;
+pub(crate) mod waits;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -212,6 +214,7 @@ pub(crate) fn of_plan(
     control_planes::of_plan(world, number, observed, plan)?;
     joins::of_plan(world, number, observed, plan)?;
     upkeep::of_plan(observed, plan)?;
+    waits::of_plan(world, number, observed, plan)?;
     first_activations(world, number, plan)?;
     drains(observed, plan)?;
     let activated: Vec<&NixosConfiguration> = plan

@@ -75,7 +75,8 @@ impl World {
             format!("{why}\nby the plan: {}", actions.join(", "))
         })?;
         invariants::of_status(self, number, &observed, &plan.status)?;
-        for situation in invariants::situations(self, number, &observed, &plan) {
+        let situations = invariants::situations(self, number, &observed, &plan);
+        for situation in situations.chain(invariants::waits::situations(self, &observed, &plan)) {
             self.coverage.record(situation);
         }
         if invariants::has_finished_rollback(&plan.status) {
@@ -397,6 +398,10 @@ fn disrupted_by(action: &Action) -> Option<MachineName> {
         | Action::RenewPermit(configuration)
         | Action::UpdateConfiguration(configuration)
         | Action::RollBackConfiguration { configuration, .. } => Some(machine_of(configuration)),
+        // This has passed the check again, and continues an update.
+        Action::UpdateJoinTarget(it) => RolloutAnnotations::of(it)
+            .changing_since
+            .map(|_| machine_of(it)),
         Action::DeleteConfiguration { machine, .. } | Action::DeleteNode { machine, .. } => {
             Some(machine.clone())
         }

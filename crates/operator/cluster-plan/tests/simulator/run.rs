@@ -8,7 +8,7 @@ use proptest::strategy::ValueTree;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
 
 use crate::events::{self, Component, Event, Quality, Setup};
-use crate::world::{World, any_upkeep};
+use crate::world::{Upkeep, World, any_upkeep, any_waits};
 
 /// The maximum number of events in a random run.
 const EVENTS: usize = 400;
@@ -52,6 +52,16 @@ const LATE_FAILURE: [Event; 2] = [
     },
 ];
 
+/// The start of some random runs. Random events rarely leave a rollout alone until a gate times out.
+const BROKEN_WORKLOAD: [Event; 3] = [
+    Event::Pass(900),
+    Event::Upkeep(0, Upkeep::PushBrokenWorkload),
+    Event::Run {
+        rounds: 14,
+        seconds: 30,
+    },
+];
+
 /// The complete input of a run.
 #[derive(Clone, Debug)]
 pub(crate) struct Script {
@@ -79,6 +89,16 @@ impl Script {
             for (place, cluster, event) in upkeep.unwrap().current() {
                 events.insert(place.index(events.len() + 1), Event::Upkeep(cluster, event));
             }
+            let waits = any_waits().new_tree(&mut runner).unwrap().current();
+            let breaks_workload = seed % 12 == 3;
+            setup.starts_ready |= breaks_workload;
+            let broken = BROKEN_WORKLOAD.into_iter().filter(|_| breaks_workload);
+            events.splice(
+                ..0,
+                [Event::Upkeep(0, Upkeep::Configure(waits))]
+                    .into_iter()
+                    .chain(broken),
+            );
         }
         let last = ROLLBACK.into_iter().filter(|_| seed.is_multiple_of(25));
         let fails_late = seed % 20 == 1;

@@ -14,7 +14,7 @@ use crate::world::at;
 pub(crate) struct Token {
     cluster: String,
     /// The token in the Secret; `None` while the Secret does not exist.
-    value: Option<u32>,
+    pub(crate) value: Option<u32>,
     /// The number of the newest token.
     last: u32,
     /// The token and creation time of each copy.

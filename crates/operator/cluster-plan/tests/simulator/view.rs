@@ -9,8 +9,8 @@ use nico_cluster_plan::contact::Contact;
 use nico_cluster_plan::kubeconfig::Contents;
 use nico_cluster_plan::observed::components::{self, Examination, Kind, State};
 use nico_cluster_plan::observed::{
-    Etcd, EtcdMember, EtcdObject, FlakeEvaluation, KubeconfigState, Node, ObjectVersion, Observed,
-    Problem, Published, Source, StartingPod, View, Workload,
+    Etcd, EtcdMember, EtcdObject, FlakeEvaluation, GateResult, KubeconfigState, Node,
+    ObjectVersion, Observed, Problem, Published, Source, StartingPod, View, Workload,
 };
 use nico_cluster_plan::plan::queries;
 use nico_distribution::ApiServer;
@@ -73,6 +73,15 @@ impl World {
                 number,
                 queries::is_rollout_in_progress(&observed, at(self.now)),
             );
+            if queries::gate_round(&observed).is_some()
+                && let Workload::Reachable(view) = &mut observed.workload
+            {
+                let result = match self.is_gate_open(number) {
+                    true => GateResult::Open,
+                    false => GateResult::Closed("degraded".to_owned()),
+                };
+                view.gates.insert("workload".to_owned(), result);
+            }
             let workers = queries::workers_to_inspect(&observed, at(self.now)).into_iter();
             let responses = workers.filter_map(|it| Some((it.clone(), self.inspect(&it).ok()?)));
             observed.worker_inspections = responses.collect();

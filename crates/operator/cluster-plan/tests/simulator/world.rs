@@ -10,6 +10,7 @@ mod machine_controllers;
 mod manual_changes;
 mod operations;
 mod upkeep;
+mod waits;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
@@ -27,6 +28,7 @@ use crate::host::{Commit, Host};
 use crate::invariants::{self, Decision};
 
 pub(crate) use upkeep::{Upkeep, any_upkeep};
+pub(crate) use waits::{Waits, any_waits};
 
 /// Minor version of Kubernetes in the first commit.
 const FIRST_MINOR: u32 = 30;

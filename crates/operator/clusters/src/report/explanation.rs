@@ -12,6 +12,7 @@ mod waits;
 
 use std::cmp::Reverse;
 
+use k8s_openapi::jiff::Timestamp;
 use nico_api::KubernetesCluster;
 use nico_api::explanation::{Explanation, Level, Notice};
 use nico_api::kubernetes_cluster::Phase;
@@ -32,6 +33,7 @@ pub(super) struct Subject<'a> {
     pub(super) report: &'a ClusterReport,
     /// The control plane nodes, the workers, and the machines that are leaving.
     pub(super) lanes: Vec<Lane<'a>>,
+    pub(super) now: Timestamp,
 }
 
 impl Subject<'_> {
@@ -111,6 +113,9 @@ impl Subject<'_> {
             }
             (Some(_), _) if self.concern(ClusterReason::DrainBlocked).is_some() => {
                 format!("the rollout of {target} is stuck at a drain")
+            }
+            (Some(_), _) if self.concern(ClusterReason::OutsideWindow).is_some() => {
+                format!("commit {target} is staged, and waits for a maintenance window")
             }
             (Some(_), _) if self.concern(ClusterReason::GateClosed).is_some() => {
                 format!("the rollout of {target} waits for a gate")

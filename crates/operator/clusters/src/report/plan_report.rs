@@ -87,6 +87,8 @@ pub enum PlanState {
     Changing,
     /// The cluster cannot tolerate the disruption of the next machine.
     Unhealthy,
+    /// The next update waits for a maintenance window.
+    OutsideWindow,
     /// The next update waits for a gate.
     GateClosed,
     /// Pods cannot be evicted from the node that is being drained.
@@ -137,6 +139,7 @@ impl PlanState {
             Self::Staging => "the new revision is being staged; no machine has been changed yet",
             Self::Changing => "a rollout is in progress",
             Self::Unhealthy => "the cluster cannot tolerate the loss of another machine",
+            Self::OutsideWindow => "the rollout waits for a maintenance window",
             Self::GateClosed => "the rollout waits for a gate",
             Self::DrainBlocked => "the drain is blocked: Pods cannot be evicted",
             Self::Leaving => "machines are being removed from the cluster in turn",
@@ -151,9 +154,12 @@ impl PlanState {
     pub(super) fn tone(self) -> Tone {
         match self {
             Self::Settled => Tone::Good,
-            Self::Staging | Self::Changing | Self::Leaving | Self::Deleting | Self::Paused => {
-                Tone::Busy
-            }
+            Self::Staging
+            | Self::Changing
+            | Self::Leaving
+            | Self::Deleting
+            | Self::Paused
+            | Self::OutsideWindow => Tone::Busy,
             Self::Unhealthy
             | Self::GateClosed
             | Self::DrainBlocked

@@ -7,6 +7,7 @@ use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, ResourceExt};
 use nico_api::kubernetes_cluster::conditions::READY;
+use nico_api::reason::BlockerReason;
 use nico_api::{KubernetesCluster, Machine, condition};
 use nico_cluster_plan::naming;
 use nico_cluster_plan::plan::configuration::JOIN_TOKEN;
@@ -90,7 +91,8 @@ impl Fleet {
         );
         let is_settled = condition::is_true(&status.conditions, READY)
             && status.observed_generation == cluster.metadata.generation
-            && status.blockers.is_empty();
+            && (status.blockers.iter())
+                .all(|it| it.reason == BlockerReason::OutsideWindow.as_str());
         // Only the server that was asked has a new token. Several differ while a new Secret is rolled out.
         let generated = match &differing[..] {
             _ if cluster.is_paused() => {

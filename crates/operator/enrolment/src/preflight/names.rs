@@ -107,12 +107,12 @@ pub fn invalid_fields(object: &Value) -> Vec<(String, String)> {
         .collect()
 }
 
-/// Finds the errors in the gates of a cluster. The API server finds those that keep `spec.rollout` from being parsed.
+/// Finds the errors in the gates and windows of a cluster. The API server finds those that keep `spec.rollout` from being parsed.
 pub fn invalid_rollout_fields(object: &Value) -> Vec<(String, String)> {
     let strategy = serde_json::from_value::<RolloutStrategy>(object["spec"]["rollout"].clone());
     match strategy {
         Ok(strategy) if object["kind"] == "KubernetesCluster" => {
-            nico_gates::invalid_fields(&strategy.gates)
+            nico_gates::invalid_fields(&strategy)
         }
         _ => vec![],
     }

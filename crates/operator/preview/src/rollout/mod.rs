@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use nico_api::NixosConfigurationSpec;
-use nico_api::kubernetes_cluster::Change;
+use nico_api::kubernetes_cluster::{Change, MaintenanceScope};
 use nico_api::names::MachineName;
 use nico_cluster_plan::observed::Observed;
 use nico_cluster_plan::plan::inventory::Inventory;
@@ -113,7 +113,7 @@ pub(crate) fn predict(
         false => rollout.blockers.extend(waits),
     }
     if !rollout.steps.is_empty() {
-        prediction.remarks.extend(delays(observed));
+        prediction.remarks.extend(delays(observed, now));
     }
     if observed.cluster.is_paused() && !rollout.steps.is_empty() {
         let name = observed.name();
@@ -125,7 +125,7 @@ pub(crate) fn predict(
 }
 
 /// Describes the waits that the spec asks for, which the prediction skips.
-fn delays(observed: &Observed) -> Vec<String> {
+fn delays(observed: &Observed, now: Timestamp) -> Vec<String> {
     let strategy = observed.cluster.spec.rollout();
     let gates = Vec::from_iter(strategy.gates.iter().map(|it| it.name.as_str())).join(", ");
     let gates = (!gates.is_empty())
@@ -133,7 +133,11 @@ fn delays(observed: &Observed) -> Vec<String> {
     let soak = strategy
         .soak_time
         .map(|it| format!("each node has a soak time of {it}"));
-    gates.into_iter().chain(soak).collect()
+    let window = plan::window::closed(&observed.cluster, now).map(|it| match it.scope {
+        MaintenanceScope::All => format!("the rollout has to wait: {}", it.message),
+        MaintenanceScope::Reboots => format!("reboots have to wait: {}", it.message),
+    });
+    [window, gates, soak].into_iter().flatten().collect()
 }
 
 fn assess(observed: &Observed, now: Timestamp) -> Assessment {

@@ -226,3 +226,23 @@ fn controllers_without_a_node_are_updated_without_a_drain() {
         assert_eq!(prediction.drained.len(), WORKERS.len());
     }
 }
+
+#[test]
+fn windows_and_gates_are_mentioned_and_do_not_hide_the_steps() {
+    let mut fixture = cluster();
+    let maintenance = json!({"timeZone": "UTC", "windows": [{"start": "22:00", "end": "23:00"}]});
+    set_strategy(
+        &mut fixture,
+        json!({"maintenance": maintenance, "gates": [{"name": "ceph"}], "soakTime": "1h"}),
+    );
+    let prediction = predicted(&fixture, "w-", "1.33.1");
+    assert_eq!(steps(&prediction), "w-01 w-02 w-03");
+    let remarks = prediction.remarks.join("; ");
+    for part in [
+        "opens on Thursday, 1970-01-01, at 22:00",
+        "its gates: ceph",
+        "soak time",
+    ] {
+        assert!(remarks.contains(part), "{remarks}");
+    }
+}

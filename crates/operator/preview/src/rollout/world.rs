@@ -7,15 +7,14 @@ use std::sync::Arc;
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
-use nico_api::kubernetes_cluster::{BlockerStatus, EtcdClusterStatus, EtcdMemberStatus};
+use nico_api::kubernetes_cluster::{BlockerStatus, EtcdClusterStatus, EtcdMemberStatus, Override};
 use nico_api::names::MachineName;
 use nico_api::reason::BlockerReason;
 use nico_api::{Machine, NixosConfiguration, labels};
 use nico_cluster_plan::action::Action;
 use nico_cluster_plan::naming;
 use nico_cluster_plan::observed::{
-    Drain, Etcd, GateResult, KubeconfigState, Node, Observed, OwnedSecret, Published, View,
-    Workload,
+    Drain, Etcd, KubeconfigState, Node, Observed, OwnedSecret, Published, View, Workload,
 };
 use nico_cluster_plan::plan::Plan;
 use nico_cluster_plan::plan::annotations::RolloutAnnotations;
@@ -55,7 +54,7 @@ pub(super) struct World<'a> {
 }
 
 impl<'a> World<'a> {
-    /// Removes everything that only delays a rollout: a pause, gates, waiting times and restarts.
+    /// Removes everything that only delays a rollout: a pause, windows, gates, waiting times and restarts.
     pub(super) fn new(
         mut observed: Observed,
         expected: &'a BTreeMap<MachineName, Expected>,
@@ -65,6 +64,14 @@ impl<'a> World<'a> {
         cluster.spec.paused = false;
         cluster.annotations_mut().remove(labels::PAUSED);
         cluster.annotations_mut().remove(labels::RESTART);
+        let request = Override {
+            until: now + SignedDuration::from_hours(24),
+            gates: true,
+        };
+        (cluster.annotations_mut()).insert(
+            labels::OVERRIDE.to_owned(),
+            serde_json::json!(request).to_string(),
+        );
         cluster
             .finalizers_mut()
             .push(labels::CLUSTER_FINALIZER.to_owned());
@@ -93,12 +100,7 @@ impl<'a> World<'a> {
             world.assume_nodes();
         }
         world.assume_joins_and_versions();
-        let gates = world.observed.cluster.spec.rollout().gates;
         if let Some(view) = world.view() {
-            view.gates = gates
-                .into_iter()
-                .map(|it| (it.name, GateResult::Open))
-                .collect();
             (view.recovered_at, view.promoted_at) = (None, None);
             let drained = view.nodes.iter().filter(|it| it.drain.is_some());
             view.draining = drained.map(|it| (it.name.clone(), vec![])).collect();
@@ -182,7 +184,7 @@ impl<'a> World<'a> {
         });
     }
 
-    /// Lets time pass: each kubelet renews its Lease, and `rollout.minHealthyTime` and the soak time are over.
+    /// Lets time pass: each kubelet renews its Lease, and `rollout.minHealthyTime` is over.
     pub(super) fn advance(&mut self, by: SignedDuration) {
         self.now += by;
         let now = self.now;
@@ -194,12 +196,6 @@ impl<'a> World<'a> {
             let mut annotations = RolloutAnnotations::of(configuration);
             if matches!(annotations.health_check.phase, Phase::Healthy { .. }) {
                 annotations.health_check.phase = Phase::Passed;
-            }
-            annotations
-                .health_check
-                .gates
-                .take_if(|it| it.failure.is_none());
-            if annotations != RolloutAnnotations::of(configuration) {
                 annotations.write_to(configuration);
             }
         }

@@ -79,6 +79,8 @@ pub enum Blocker {
     #[error("{0}")]
     BackupFirst(String),
     #[error("{0}")]
+    OutsideWindow(String),
+    #[error("{0}")]
     GateBefore(GateWait),
     #[error("{0}")]
     GateAfter(GateWait),
@@ -151,6 +153,7 @@ impl Blocker {
             Self::MaxUnavailable { .. } => Reason::MaxUnavailable,
             Self::VersionSkew(_) => Reason::VersionSkew,
             Self::BackupFirst(_) => Reason::BackupFirst,
+            Self::OutsideWindow(_) => Reason::OutsideWindow,
             Self::GateBefore(GateWait::Closed(..)) | Self::GateAfter(GateWait::Closed(..)) => {
                 Reason::GateClosed
             }
@@ -167,9 +170,9 @@ impl Blocker {
         }
     }
 
-    /// Whether the cluster could tolerate the change, which only waits for a gate.
+    /// Whether the cluster could tolerate the change, which only waits for a window or a gate.
     pub(super) fn is_last_step(&self) -> bool {
-        matches!(self, Self::GateBefore(_))
+        matches!(self, Self::OutsideWindow(_) | Self::GateBefore(_))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use nico_api::EtcdRestore;
-use nico_api::kubernetes_cluster::Change;
+use nico_api::kubernetes_cluster::{Change, MaintenanceScope};
 use nico_api::labels::PERMIT_EXPIRES;
 
 use crate::plan::baseline;
@@ -105,6 +105,33 @@ impl<'a> Disruption<'a> {
         machine.filter(|it| it.facts.is_serving())
     }
 
+    fn window(self, cluster: &ClusterState<'_>) -> Option<Blocker> {
+        let (closed, machine) = (cluster.input.closed_window?, self.begins(cluster)?);
+        let reboots = match self {
+            // k3s does not start with a token that has been rotated, so any restart until then would be an outage.
+            Self::Update(_) if machine.has_old_token && closed.scope == MaintenanceScope::All => {
+                return None;
+            }
+            Self::Update(_) => machine.may_reboot,
+            Self::Operation(_, operation) => operation.reboots,
+            Self::Restart { need, .. } => need.reboots,
+            _ => false,
+        };
+        (reboots || closed.scope == MaintenanceScope::All)
+            .then(|| Blocker::OutsideWindow(closed.message.clone()))
+    }
+
+    /// Blocks the upgrade of a control plane node until etcd is backed up. A repair does not wait for that.
+    fn backup(self, input: &RolloutInput<'_>) -> Option<Blocker> {
+        let Self::Update(machine) = self else {
+            return None;
+        };
+        let is_upgrade = machine.version_change().is_some_and(|(from, to)| to > from);
+        let needs_backup = is_upgrade && machine.is_control_plane() && machine.facts.is_serving();
+        let backup = input.awaited_backup.filter(|_| needs_backup);
+        backup.map(|it| Blocker::BackupFirst(it.to_owned()))
+    }
+
     fn is_gated(self, cluster: &ClusterState<'_>) -> bool {
         let is_fix = matches!(self, Self::Update(machine) if gates::is_suspect(machine));
         // Until the cluster has responded, it has no workloads to check.
@@ -143,12 +170,6 @@ pub(super) fn check(
             let restarting =
                 cluster.that(|it| it.is_restarting && is_optional && blockers.is_empty());
             blockers.extend(after(Change::Reboot, restarting));
-            // The backup comes last, so that it is recent. A repair does not wait for it.
-            let is_upgrade = machine.version_change().is_some_and(|(from, to)| to > from);
-            let needs_backup =
-                is_upgrade && machine.is_control_plane() && machine.facts.is_serving();
-            let backup = (input.awaited_backup).filter(|_| needs_backup && blockers.is_empty());
-            blockers.extend(backup.map(|it| Blocker::BackupFirst(it.to_owned())));
         }
         Disruption::Resume(machine) => {
             let mut unchanged = machine.clone();
@@ -175,12 +196,17 @@ pub(super) fn check(
         }
         Disruption::Restart {
             machine,
+            need,
             has_failed_rollout,
-            ..
         } => {
             blockers.extend(restart_rules::rolling_restart(cluster, machine));
-            let updating = cluster
-                .that(|it| !it.is(machine) && it.stage.is_in_progress() && !has_failed_rollout);
+            // A machine that is down may need the new commit, which its restart would delay.
+            let is_repaired = !machine.facts.is_serving() && need.urgency == Urgency::None;
+            let updating = cluster.that(|it| match it.is(machine) {
+                _ if has_failed_rollout => false,
+                true => is_repaired && it.stage.is_part_of_rollout() && !it.stage.is_in_progress(),
+                false => it.stage.is_in_progress(),
+            });
             let others = cluster.that(|it| it.is_restarting && it.machine.role != machine.role);
             blockers.extend(after(Change::Update, updating).or(after(Change::Reboot, others)));
         }
@@ -191,7 +217,14 @@ pub(super) fn check(
         Disruption::DeleteNode(machine) => blockers.extend(removal_rules::node(cluster, machine)),
         Disruption::RemoveMember(peer) => blockers.extend(removal_rules::member(cluster, peer)),
     }
-    // The gates come last, so that their results are recent and their Jobs do not run in vain.
+    // These come last, so that the backup and the results of the gates are recent, and no Job runs in vain.
+    if blockers.is_empty() {
+        blockers.extend(
+            disruption
+                .window(cluster)
+                .or_else(|| disruption.backup(input)),
+        );
+    }
     if blockers.is_empty() && disruption.is_gated(cluster) {
         blockers = gates::before(input);
     }

@@ -17,6 +17,7 @@ use crate::plan::etcd::{Membership, Peer};
 use crate::plan::health_check::has_elapsed;
 use crate::plan::readiness::MachineState;
 use crate::plan::restart::Need;
+use crate::plan::window;
 
 use super::blocker::Blocker;
 
@@ -49,10 +50,12 @@ pub struct RolloutInput<'a> {
     pub restarts: &'a BTreeMap<MachineName, Need>,
     /// The user's settings for rollouts.
     pub strategy: &'a RolloutStrategy,
-    /// The gates that apply.
+    /// The gates, unless a user has overridden them.
     pub gates: &'a [Gate],
-    /// The soak time that applies.
+    /// The soak time, unless a user has overridden it.
     pub soak_time: Duration,
+    /// The state of the maintenance windows, if disruptions have to wait for one.
+    pub closed_window: Option<&'a window::Closed>,
     /// The hash that identifies this rollout. Failures of other rollouts do not count.
     pub attempt: &'a str,
     /// Whether the desired revision is known. If it is not, the other fields describe the last rollout.

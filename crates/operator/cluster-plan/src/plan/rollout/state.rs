@@ -25,6 +25,8 @@ pub enum State {
     Changing,
     /// The cluster cannot tolerate the next machine going down.
     Unhealthy,
+    /// No update is in progress, and the next one waits for a maintenance window.
+    OutsideWindow,
     /// No update is in progress, and the next one waits for a gate.
     GateClosed,
     /// Pods cannot be evicted from a machine whose update is in progress.
@@ -96,6 +98,8 @@ pub(super) fn of(
         State::Staging
     } else if reasons(Change::Update).any(|it| it == BlockerReason::GateClosed) {
         State::GateClosed
+    } else if reasons(Change::Update).any(|it| it == BlockerReason::OutsideWindow) {
+        State::OutsideWindow
     } else if order.is_some()
         && !any(|node| node.active.is_some())
         && (!only_waits || any(|node| node.stage == Stage::Staging))

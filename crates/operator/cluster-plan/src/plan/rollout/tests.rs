@@ -18,6 +18,7 @@ mod restarts;
 mod staging;
 mod unknowns;
 mod versions;
+mod windows;
 
 use std::collections::BTreeMap;
 
@@ -135,6 +136,8 @@ pub(in crate::plan) fn member(line: &str) -> MachineState {
             ..Node::default()
         }),
         awaits_reboot: false,
+        may_reboot: false,
+        has_deferred_reboot: false,
         host: Host {
             is_available: true,
             ..Host::default()
@@ -174,6 +177,7 @@ struct Case {
     workload: Workload,
     strategy: RolloutStrategy,
     paused: bool,
+    closed_window: Option<crate::plan::window::Closed>,
     awaited_backup: Option<&'static str>,
     distribution: Option<Distribution>,
     etcd: Option<Membership>,
@@ -205,6 +209,7 @@ impl Case {
                 ..RolloutStrategy::default()
             },
             paused: false,
+            closed_window: None,
             awaited_backup: None,
             distribution: None,
             etcd: None,
@@ -350,6 +355,7 @@ impl Case {
             order_so_far: None,
             rollback: None,
             paused: self.paused,
+            closed_window: self.closed_window.as_ref(),
             now: at(NOW),
         })
     }

@@ -4,6 +4,7 @@ use nico_api::kubernetes_cluster::{Change, RolloutOrder};
 
 use crate::plan::facts::Repair::ApiServerWorks;
 use crate::plan::readiness::ConfigurationState;
+use crate::plan::reboots;
 use crate::role::Role;
 
 use super::blocker::{Blocked, Blocker};
@@ -20,6 +21,7 @@ pub(super) fn start(planner: &mut Planner<'_>) -> Option<Result<Order, String>> 
     let input = planner.cluster.input;
     let nodes = planner.cluster.nodes.clone();
     if !nodes.iter().any(|node| node.stage.is_part_of_rollout()) {
+        report_deferred_reboot(planner);
         return None;
     }
     if let Some(blocker) = input.halt() {
@@ -43,6 +45,22 @@ pub(super) fn start(planner: &mut Planner<'_>) -> Option<Result<Order, String>> 
         start_role(planner, Role::Worker, order.first);
     }
     Some(order)
+}
+
+/// Reports the first machine whose reboot waits for a window.
+fn report_deferred_reboot(planner: &mut Planner<'_>) {
+    let input = planner.cluster.input;
+    if let Some(closed) = input
+        .closed_window
+        .filter(|_| reboots::are_confined(input.strategy))
+        && let Some(machine) = input.machines.iter().find(|it| it.has_deferred_reboot)
+    {
+        planner.block(
+            machine,
+            Change::Reboot,
+            [Blocker::OutsideWindow(closed.message.clone())],
+        );
+    }
 }
 
 fn stage(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {

@@ -40,6 +40,7 @@ impl Report<'_> {
                 is_drain_blocked: false,
             } => (true, Reason::Updating, rollout.message),
             State::Unhealthy => (true, Reason::ClusterNotHealthy, rollout.message),
+            State::OutsideWindow => (true, Reason::OutsideWindow, rollout.message),
             State::GateClosed => (true, Reason::GateClosed, rollout.message),
             State::DrainBlocked
             | State::Leaving {
@@ -133,7 +134,7 @@ fn rollout_message(step: &RolloutPlan) -> String {
     let mut parts = match &step.state {
         State::Finished => vec!["finished".to_owned()],
         State::Joining => vec!["waiting for machines to join".to_owned()],
-        State::Leaving { .. } | State::Paused | State::GateClosed => vec![],
+        State::Leaving { .. } | State::Paused | State::OutsideWindow | State::GateClosed => vec![],
         State::Failed { machine, failure } => {
             vec![
                 failure.describe(machine),

@@ -24,7 +24,7 @@ pub(super) fn of_plan(observed: &Observed, plan: &Plan) -> Result<(), String> {
     Ok(())
 }
 
-/// The requested restart is complete, and no certificate is due.
+/// The requested restart is complete, and no certificate or reboot is due.
 pub(super) fn of_final_state(
     world: &World,
     number: usize,
@@ -39,6 +39,13 @@ pub(super) fn of_final_state(
                 status.blockers
             ));
         }
+    }
+    let mut statuses = cluster.configurations.values().flat_map(|it| &it.status);
+    if statuses.any(|it| it.reboot_required == Some(true)) {
+        return Err(format!(
+            "a deferred reboot does not happen: {:?}",
+            status.blockers
+        ));
     }
     let mut machines = cluster.configurations.values().map(machine_of);
     match machines.find(|it| world.awaits_renewal(it)) {

@@ -1,7 +1,9 @@
-//! Restarts and certificates.
+//! Restarts, certificates, gates and maintenance windows.
+
+use nico_api::kubernetes_cluster::MaintenanceScope;
 
 use super::*;
-use crate::world::Upkeep;
+use crate::world::{Upkeep, Waits};
 
 #[test]
 fn a_restart_reaches_every_node_exactly_once_although_the_operator_crashes() {
@@ -75,4 +77,75 @@ fn certificates_are_renewed_although_a_rollout_has_failed_and_git_is_down() {
     let world = world_after(&Setup::one_cluster(Kubeadm, 3, 2), &events);
     assert!(world.coverage.has(Situation::CertificatesRenewed));
     assert_eq!(world.operations.len(), 1);
+}
+
+/// The windows are closed when a cluster has formed.
+const INTO_WINDOW: Event = Event::Pass(900);
+
+fn configure(window: Option<MaintenanceScope>) -> Event {
+    Event::Upkeep(
+        0,
+        Upkeep::Configure(Waits {
+            has_gate: true,
+            waits_for_drains: true,
+            window,
+        }),
+    )
+}
+
+/// The machines that run the newest commit.
+fn updated(world: &World) -> Vec<&str> {
+    let head = world.clusters[0].desired_commit();
+    let hosts = world
+        .hosts
+        .iter()
+        .filter(|(_, it)| it.system.iter().any(|it| it.spec.reference == head));
+    hosts.map(|(name, _)| name.as_str()).collect()
+}
+
+#[test]
+fn a_commit_that_breaks_a_workload_stops_at_the_first_node_and_its_fix_needs_no_override() {
+    for rolls_back in [true, false] {
+        let mut setup = Setup::one_cluster(Kubeadm, 3, 2);
+        setup.clusters[0].rolls_back = rolls_back;
+        let mut events = vec![
+            configure(None),
+            Event::Upkeep(0, Upkeep::PushBrokenWorkload),
+            run(100, 10),
+        ];
+        let world = world_after(&setup, &events);
+        assert_eq!(world.coverage.has(Situation::RolledBackByGate), rolls_back);
+        assert_eq!(updated(&world), ["m-003"][..usize::from(!rolls_back)]);
+        events.extend([Event::Push(0, Quality::Good), run(150, 10)]);
+        assert_eq!(updated(&world_after(&setup, &events)).len(), 5);
+    }
+}
+
+#[test]
+fn the_node_in_progress_is_finished_when_the_window_closes_and_the_others_wait() {
+    let events = [
+        configure(Some(MaintenanceScope::All)),
+        INTO_WINDOW,
+        Event::Upkeep(0, Upkeep::EndWindow(15)),
+        Event::Push(0, Quality::Good),
+        run(70, 10),
+    ];
+    let setup = Setup::one_cluster(K3s, 3, 2);
+    assert_eq!(updated(&world_after(&setup, &events)), ["m-003"]);
+    play(&setup, &events, Situation::FinishedAfterWindow);
+}
+
+#[test]
+fn a_change_goes_out_at_once_and_its_reboots_follow_in_the_window() {
+    let events = [
+        configure(Some(MaintenanceScope::Reboots)),
+        INTO_WINDOW,
+        run(40, 10),
+        Event::Upkeep(0, Upkeep::EndWindow(0)),
+        Event::Push(0, Quality::Good),
+        run(60, 10),
+    ];
+    let setup = Setup::one_cluster(K3s, 1, 1);
+    assert_eq!(updated(&world_after(&setup, &events)).len(), 2);
+    play(&setup, &events, Situation::RebootDeferred);
 }

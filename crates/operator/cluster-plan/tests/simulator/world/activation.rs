@@ -90,6 +90,7 @@ impl World {
         match RolloutAnnotations::of(configuration).failure {
             None => invariants::of_budget(self, number, machine, &decision)?,
             Some(it) if it.step == "PodStart" => self.coverage.record(Situation::RolledBackLate),
+            Some(it) if it.step == "Gate" => self.coverage.record(Situation::RolledBackByGate),
             Some(_) => {}
         }
         if fails {

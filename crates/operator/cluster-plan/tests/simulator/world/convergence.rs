@@ -13,7 +13,7 @@ use crate::host::{Commit, Host};
 use crate::invariants;
 
 /// Seconds without any action after which a run counts as stuck, because every timeout has expired by then.
-const STUCK: i64 = 1000;
+const STUCK: i64 = 1600;
 
 /// Seconds after which the Node of a machine that has failed is no longer Ready.
 const NODE_FAILURE_DELAY: i64 = 90;
@@ -55,6 +55,7 @@ impl World {
         for cluster in &mut self.clusters {
             cluster.object.spec.paused = false;
             cluster.is_partitioned = false;
+            cluster.is_degraded = false;
             cluster.etcd.alarm = None;
             for node in cluster.nodes.values_mut() {
                 node.is_blocked_by_budget = false;
@@ -95,10 +96,11 @@ impl World {
         let machines = self.hosts.len();
         // Each machine may have to be replaced, and each replacement rolls through the cluster.
         let mut changed_at = self.now;
-        for _ in 0..40 + 40 * machines {
+        for _ in 0..80 + 80 * machines {
             let lines_logged = self.lines_logged;
             self.round(30)?;
             self.follow_refusals();
+            self.fix_workloads();
             self.push_fixes();
             self.continue_restarts();
             self.remove_forgotten_members();

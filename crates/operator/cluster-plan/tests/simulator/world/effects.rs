@@ -269,7 +269,7 @@ impl World {
         }
     }
 
-    fn push(&mut self, number: usize, quality: Quality) {
+    pub(super) fn push(&mut self, number: usize, quality: Quality) {
         let head = self.cluster(number).head;
         let minor = self.commits[head].minor;
         let minor = minor + u32::from(quality == Quality::Upgrade);

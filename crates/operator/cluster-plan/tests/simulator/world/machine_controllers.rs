@@ -4,7 +4,7 @@ use kube::ResourceExt;
 use nico_api::NixosConfiguration;
 use nico_api::labels::{FAILED_ROLLOUT, PAUSED, permit_expiry};
 use nico_api::names::MachineName;
-use nico_api::nixos_configuration::StagedSystem;
+use nico_api::nixos_configuration::{RebootPolicy, StagedSystem};
 use nico_api::reason::ConfigurationReason as Reason;
 use nico_cluster_plan::plan::cluster_init::join_target_in_spec;
 use nico_cluster_plan::plan::configuration::is_same_revision;
@@ -185,6 +185,12 @@ impl World {
         }
         let status = configuration.status.get_or_insert_default();
         status.applied_commit = Some(configuration.spec.reference.clone());
+        if !runs_it {
+            let has_new_kernel =
+                self.clusters[number].object.spec.rollout().reboot != RebootPolicy::Never;
+            status.reboot_required =
+                has_new_kernel.then(|| configuration.spec.activation.is_none());
+        }
         status.staged = None;
         self.record_configuration(&machine, true);
         let worked = &mut self.clusters[number].worked;

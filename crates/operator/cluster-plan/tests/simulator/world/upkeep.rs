@@ -1,4 +1,5 @@
-//! What keeps a cluster running for a year: restarts and the renewal of certificates.
+//! What keeps a cluster running for a year: restarts, the renewal of certificates, and the events of its
+//! [waits](super::waits).
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
@@ -9,8 +10,9 @@ use nico_api::{MachineOperation, labels};
 use nico_cluster_plan::plan::restart;
 use proptest::prelude::*;
 
-use super::{World, at};
+use super::{Waits, World, any_waits, at};
 use crate::coverage::Situation;
+use crate::events::{Component, Quality};
 
 const DAY: i64 = 86_400;
 
@@ -22,6 +24,15 @@ pub(crate) enum Upkeep {
         reboot: bool,
     },
     CancelRestart,
+    Configure(Waits),
+    /// A user runs `nico override`.
+    Override {
+        gates: bool,
+    },
+    ToggleGate,
+    PushBrokenWorkload,
+    /// Time passes until the window closes in this many seconds.
+    EndWindow(i64),
     /// The certificates of a machine turn out to expire in this many days.
     Expire {
         machine: usize,
@@ -34,6 +45,11 @@ pub(crate) fn any_upkeep() -> impl Strategy<Value = Upkeep> {
     prop_oneof![
         4 => any::<bool>().prop_map(|reboot| Upkeep::Restart { reboot }),
         1 => Just(Upkeep::CancelRestart),
+        1 => any_waits().prop_map(Upkeep::Configure),
+        1 => any::<bool>().prop_map(|gates| Upkeep::Override { gates }),
+        2 => Just(Upkeep::ToggleGate),
+        2 => Just(Upkeep::PushBrokenWorkload),
+        3 => (0..60_i64).prop_map(Upkeep::EndWindow),
         3 => (0..16_usize, days).prop_map(|(machine, days)| Upkeep::Expire { machine, days }),
     ]
 }
@@ -51,6 +67,20 @@ impl World {
                 };
                 self.request_restart(number, &request);
             }
+            Upkeep::Configure(waits) => self.configure(number, waits),
+            Upkeep::Override { gates } => self.override_waits(number, 300, gates),
+            Upkeep::ToggleGate => self.cluster(number).is_degraded ^= true,
+            Upkeep::PushBrokenWorkload => {
+                self.push(
+                    number,
+                    Quality::Breaks {
+                        component: Component::Workload,
+                        machine: None,
+                        after: 0,
+                    },
+                );
+            }
+            Upkeep::EndWindow(seconds) => self.pass((self.rest_of_window() - seconds).max(0)),
             Upkeep::CancelRestart => {
                 self.cluster(number)
                     .object

@@ -148,6 +148,7 @@ fn notice(subject: &Subject<'_>, concern: &Concern, of_machines: &[Notice]) -> O
             | Reason::KubeconfigNotFound
             | Reason::KubeconfigNotProven
             | Reason::NodesNotReady
+            | Reason::OutsideWindow
             | Reason::Paused
             | Reason::Restoring
             | Reason::Staging

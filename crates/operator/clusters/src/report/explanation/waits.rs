@@ -1,7 +1,7 @@
-//! The notices about the waits that a cluster's spec asks for: its gates and its soak time.
+//! The notices about the waits that a cluster's spec asks for: its windows, its gates and its soak time.
 
 use nico_api::explanation::{Level, Notice};
-use nico_api::kubernetes_cluster::{BlockerStatus, Change};
+use nico_api::kubernetes_cluster::{BlockerStatus, Change, MaintenanceScope};
 use nico_api::reason::{BlockerReason, ClusterReason};
 
 use super::Subject;
@@ -9,7 +9,10 @@ use crate::plan::rollout::{SOAKING, VERIFYING};
 
 /// Whether a notice of this module has the blocker's cause. The check of a gate is normally too short for one.
 pub(super) fn explains(blocker: &BlockerStatus) -> bool {
-    blocker.reason == BlockerReason::GateClosed.as_str() || blocker.message.contains(SOAKING)
+    matches!(
+        BlockerReason::parse(&blocker.reason),
+        Some(BlockerReason::OutsideWindow | BlockerReason::GateClosed)
+    ) || blocker.message.contains(SOAKING)
 }
 
 pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
@@ -26,19 +29,37 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
             }
         }
     }
+    notices.extend(of_override(subject));
     notices
+}
+
+fn of_override(subject: &Subject<'_>) -> Option<Notice> {
+    let request = subject.cluster.active_override(subject.now)?;
+    let skipped = if request.gates {
+        "gates and maintenance windows"
+    } else {
+        "maintenance windows"
+    };
+    let cancel = subject.command("override", &format!("{} --cancel", subject.report.name));
+    Some(Notice {
+        reason: "Overridden".to_owned(),
+        what: format!(
+            "{skipped} are ignored until {}",
+            request.until.strftime("%F %H:%M UTC")
+        ),
+        next_step: format!("End that earlier with {cancel}."),
+        ..Notice::default()
+    })
 }
 
 /// The commands of NICO refuse such a spec, but `kubectl` does not.
 fn invalid_spec(subject: &Subject<'_>) -> Option<Notice> {
     let strategy = subject.cluster.spec.rollout.as_ref()?;
-    let (_, cause) = nico_gates::invalid_fields(&strategy.gates)
-        .into_iter()
-        .next()?;
+    let (_, cause) = nico_gates::invalid_fields(strategy).into_iter().next()?;
     Some(Notice {
         level: Level::Warning,
         reason: ClusterReason::InvalidSpec.to_string(),
-        what: "no healthy node can be changed".to_owned(),
+        what: "the rollout settings are invalid".to_owned(),
         cause,
         next_step: "Correct the cluster's manifest.".to_owned(),
         ..Notice::default()
@@ -48,27 +69,47 @@ fn invalid_spec(subject: &Subject<'_>) -> Option<Notice> {
 fn of_blocker(subject: &Subject<'_>, blocker: &BlockerStatus) -> Option<Notice> {
     let machine = blocker.machine.as_ref().filter(|_| explains(blocker))?;
     let (_, cause) = blocker.message.split_once(": ")?;
+    let is_window = blocker.reason == BlockerReason::OutsideWindow.as_str();
+    let scope = subject
+        .cluster
+        .spec
+        .rollout()
+        .maintenance
+        .map(|it| it.scope);
     let change = match blocker.change {
+        Change::Reboot if is_window && scope == Some(MaintenanceScope::Reboots) => "reboot",
         Change::Update | Change::Join => "update",
         Change::Reboot => "restart",
         Change::Remove => "removal",
     };
-    let (level, state, next_step) = match blocker.message.starts_with(VERIFYING) {
-        true if cause.starts_with(SOAKING) => (
+    let command = |flag| subject.command("override", &format!("{}{flag}", subject.report.name));
+    let (level, state, next_step) = if is_window {
+        (
             Level::Info,
-            "is being verified",
-            "Wait. NICO then continues by itself.",
-        ),
-        true => (
-            Level::Info,
-            "is being verified",
-            "Wait. It fails if the gate stays closed for its timeout.",
-        ),
-        false => (
+            "is waiting",
+            format!("Wait, or begin now with {}.", command("")),
+        )
+    } else if !blocker.message.starts_with(VERIFYING) {
+        (
             Level::Warning,
             "is waiting",
-            "Repair the cause. NICO then continues by itself.",
-        ),
+            format!(
+                "Repair the cause, or skip the gates with {}.",
+                command(" --gates")
+            ),
+        )
+    } else if cause.starts_with(SOAKING) {
+        (
+            Level::Info,
+            "is being verified",
+            "Wait. NICO then continues by itself.".to_owned(),
+        )
+    } else {
+        (
+            Level::Info,
+            "is being verified",
+            "Wait. It fails if the gate stays closed for its timeout.".to_owned(),
+        )
     };
     Some(Notice {
         level,
@@ -81,7 +122,7 @@ fn of_blocker(subject: &Subject<'_>, blocker: &BlockerStatus) -> Option<Notice> 
             .filter(|_| blocker.change == Change::Update)
             .map(str::to_owned),
         machines: vec![machine.clone()],
-        next_step: next_step.to_owned(),
+        next_step,
         ..Notice::default()
     })
 }

@@ -99,6 +99,7 @@ fn state_of(assessment: &Assessment) -> PlanState {
         State::Staging => PlanState::Staging,
         State::Changing => PlanState::Changing,
         State::Unhealthy => PlanState::Unhealthy,
+        State::OutsideWindow => PlanState::OutsideWindow,
         State::GateClosed => PlanState::GateClosed,
         State::DrainBlocked
         | State::Leaving {

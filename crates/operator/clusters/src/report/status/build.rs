@@ -28,7 +28,7 @@ pub fn report(snapshot: &Snapshot, now: Timestamp) -> StatusReport {
         clusters: snapshot
             .clusters
             .iter()
-            .map(|cluster| of_cluster(snapshot, cluster))
+            .map(|cluster| of_cluster(snapshot, cluster, now))
             .collect(),
         unread: snapshot.unread(),
         operator: snapshot.operator_absence(now),
@@ -38,7 +38,7 @@ pub fn report(snapshot: &Snapshot, now: Timestamp) -> StatusReport {
     }
 }
 
-fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster) -> ClusterReport {
+fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster, now: Timestamp) -> ClusterReport {
     let status = cluster.status.clone().unwrap_or_default();
     let ready = condition::find(&status.conditions, kind::READY);
     let is_current = status.observed_generation == cluster.metadata.generation;
@@ -89,6 +89,7 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster) -> ClusterReport
         cluster,
         report: &report,
         lanes: lanes.collect(),
+        now,
     };
     report.explanation = subject.explain();
     report

@@ -90,3 +90,9 @@ fn verbatim(mark: &str, text: &str, width: usize) -> Line {
         Span::new(Tone::Plain, text),
     ])
 }
+
+/// Whether `text` ends with the cause of a notice, also of one that is no problem.
+pub(super) fn ends_with_cause(explanation: &Explanation, text: &str) -> bool {
+    let mut causes = explanation.notices.iter().map(|it| &it.cause);
+    causes.any(|it| !it.is_empty() && text.ends_with(it))
+}

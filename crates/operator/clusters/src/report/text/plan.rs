@@ -4,6 +4,7 @@ use nico_terminal::tree::{Line, Span, Tone, list};
 
 use crate::report::plan_report::{PlanReport, PlanState, StepReport};
 
+use super::explanation::ends_with_cause;
 use super::explanation::of_explanations;
 use super::{plain, sentence, short};
 
@@ -34,10 +35,11 @@ pub fn of_plan(report: &PlanReport, width: usize) -> Vec<Line> {
         activity.unwrap_or_else(|| sentence(report.state.describe())),
     );
     let is_new = |text: &&String| {
-        !report
-            .explanation
-            .iter()
-            .any(|it| it.repeats(text) || it.notices.iter().any(|it| text.ends_with(&it.what)))
+        !report.explanation.iter().any(|it| {
+            it.repeats(text)
+                || it.notices.iter().any(|it| text.ends_with(&it.what))
+                || ends_with_cause(it, text)
+        })
     };
     let waits = Vec::from_iter(report.waits_for.iter().filter(is_new));
     if !waits.is_empty() {

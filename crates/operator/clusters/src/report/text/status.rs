@@ -9,6 +9,7 @@ use nico_terminal::tree::{Branch, Line, Span, Tone, list, set};
 
 use crate::report::status::{ClusterReport, MachineReport, StatusReport};
 
+use super::explanation::ends_with_cause;
 use super::explanation::of_explanations;
 use super::{age, api, cluster_tone, faint, operator, plain, short, sync_name, sync_tone, unread};
 
@@ -64,10 +65,9 @@ fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
     let warnings = cluster.warnings.iter();
     notes.extend(warnings.map(|it| Span::new(Tone::Busy, format!("warning: {it}"))));
     // The activity names the blockers of a rollout, but not those of a reboot.
-    let reboots = cluster
-        .blockers
-        .iter()
-        .filter(|it| it.change == Change::Reboot);
+    let reboots = cluster.blockers.iter();
+    let reboots = reboots
+        .filter(|it| it.change == Change::Reboot && !ends_with_cause(explanation, &it.message));
     notes.extend(reboots.map(|blocker| Span::new(Tone::Faint, &blocker.message)));
     let planes = [
         (

@@ -193,3 +193,10 @@ fn neither_a_blocked_drain_nor_an_unavailable_machine_lets_certificates_expire()
     skipping.machine("w-1").host.is_available = false;
     assert_eq!(skipping.moves(), ["drain w-2"]);
 }
+
+#[test]
+fn a_machine_that_is_down_gets_its_update_before_a_restart() {
+    let case =
+        Case::of(&["cp-1 current ready", "w-1 staged down"]).restarting(&["w-1"], Urgency::None);
+    assert_eq!(case.moves(), ["activate w-1"]);
+}

@@ -284,7 +284,7 @@ const UNHARMED: &str = "the cluster still runs aaaaaaa, and 5 of 5 nodes are rea
 
 type Situation = fn(&mut Case);
 
-const NOTICES: [(Situation, Expected); 12] = [
+const NOTICES: [(Situation, Expected); 13] = [
     (
         |it| {
             it.push()
@@ -417,9 +417,22 @@ const NOTICES: [(Situation, Expected); 12] = [
     (
         |it| _ = it.gate("stat.ok").push().advance(),
         [
-            "no healthy node can be changed: spec.rollout.gates[0].objects.expression is invalid: line 1, column 1: undeclared reference to 'stat'",
+            "the rollout settings are invalid: spec.rollout.gates[0].objects.expression is invalid: line 1, column 1: undeclared reference to 'stat'",
             UNHARMED,
             "correct the cluster's manifest",
+        ],
+    ),
+    (
+        |it| {
+            let window = json!({"days": ["Saturday"], "start": "22:00", "end": "04:00"});
+            it.set_rollout(json!({"maintenance": {"timeZone": "UTC", "windows": [window]}}))
+                .push()
+                .advance();
+        },
+        [
+            "the update of w-01 is waiting: the next maintenance window opens on saturday, 1970-01-03, at 22:00 (utc)",
+            "",
+            "nico override home",
         ],
     ),
     (
