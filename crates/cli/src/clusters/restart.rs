@@ -14,10 +14,10 @@ use super::announce;
 use crate::connection::{Connection, cluster_name};
 use crate::output::Screen;
 
-/// Restart Kubernetes on one node after another, which also renews their certificates.
+/// Restart or reboot one node after another.
 ///
-/// Each node is drained and checked as in a rollout, control plane nodes first. The restart stops at the first node that
-/// fails. Run the command again to continue with the remaining nodes.
+/// A restart also renews the certificates. Each node is drained and checked as in a rollout, control plane nodes first.
+/// The restart stops at the first node that fails. Run the command again to continue with the remaining nodes.
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// Name of the cluster.

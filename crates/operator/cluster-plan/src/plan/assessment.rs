@@ -148,7 +148,10 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         ),
     };
     let started = so_far.as_ref().and_then(|it| it.started_at.as_ref());
-    let awaited_backup = backups::awaited(observed, started.map_or(now, |it| it.0));
+    let started = started.map_or(now, |it| it.0);
+    // A backup from the days in which the rollout has waited for its window is too old.
+    let opened = window::opened_at(&observed.cluster, now);
+    let awaited_backup = backups::awaited(observed, opened.map_or(started, |it| it.max(started)));
     let restarts = restart::needs(inventory, now);
     let input = RolloutInput {
         machines: &touchable,

@@ -8,6 +8,7 @@ use nico_api::kubernetes_cluster::{MaintenanceScope, RolloutStrategy};
 use nico_api::nixos_configuration::RebootPolicy;
 
 use super::annotations::RolloutAnnotations;
+use super::drift;
 use super::inventory::MachineView;
 use super::progress::has_run;
 use super::revision::{is_same_revision, may_reboot};
@@ -35,7 +36,8 @@ pub(super) fn confine(desired: &mut NixosConfigurationSpec, view: &MachineView<'
     let is_allowed = if !is_same_revision(&existing.spec, desired) {
         is_open
     } else if may_reboot(&existing.spec) {
-        is_open || is_draining || !existing.spec.hold
+        // The repair of drift is a new update, which would otherwise be staged and withdrawn forever.
+        is_open || is_draining || !existing.spec.hold && !drift::is_reported(existing)
     } else if existing.spec.hold {
         is_open && !is_draining
     } else {

@@ -39,6 +39,16 @@ pub fn closed(cluster: &KubernetesCluster, now: Timestamp) -> Option<Closed> {
     })
 }
 
+/// The start of the window that is open now, if updates wait for windows.
+pub(super) fn opened_at(cluster: &KubernetesCluster, now: Timestamp) -> Option<Timestamp> {
+    let maintenance = cluster.spec.rollout.as_ref()?.maintenance.as_ref();
+    let maintenance = maintenance.filter(|it| it.scope == MaintenanceScope::All)?;
+    Schedule::parse(maintenance)
+        .ok()?
+        .next_opening(now)
+        .filter(|it| *it <= now)
+}
+
 /// The first field that makes a schedule invalid.
 pub fn invalid_field(maintenance: &Maintenance) -> Option<Invalid> {
     Schedule::parse(maintenance).err()
@@ -222,6 +232,16 @@ mod tests {
                 "{windows} from {first_day}"
             );
         }
+    }
+
+    #[test]
+    fn only_an_open_window_has_a_start() {
+        let mut cluster = KubernetesCluster::new("home", Default::default());
+        cluster.spec.rollout.get_or_insert_default().maintenance =
+            Some(maintenance("UTC", "daily 22:00 02:00"));
+        let opened = |now: &str| Some(opened_at(&cluster, now.parse().unwrap())?.to_string());
+        assert_eq!(opened("2027-01-02T01:00Z").unwrap(), "2027-01-01T22:00:00Z");
+        assert_eq!(opened("2027-01-02T03:00Z"), None);
     }
 
     #[test]

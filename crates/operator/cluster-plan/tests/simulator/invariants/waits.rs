@@ -106,11 +106,12 @@ pub(super) fn of_plan(
         {
             continue;
         }
-        let token = world.clusters[number].token.value;
-        let has_old_token = host
-            .system
-            .as_ref()
-            .is_some_and(|it| Some(it.token) != token);
+        // Until its update is complete, a machine may return to the token of its previous spec.
+        let token = &world.clusters[number].token;
+        let has_old_token = host.system.iter().any(|it| Some(it.token) != token.value)
+            || annotations
+                .previous()
+                .is_some_and(|it| token.delivered_by(&it) != token.value);
         let scope = strategy.maintenance.as_ref().map(|it| it.scope);
         let needs_window = scope.is_some_and(|it| {
             if it == MaintenanceScope::All {

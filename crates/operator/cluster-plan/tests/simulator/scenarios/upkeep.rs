@@ -149,3 +149,17 @@ fn a_change_goes_out_at_once_and_its_reboots_follow_in_the_window() {
     assert_eq!(updated(&world_after(&setup, &events)).len(), 2);
     play(&setup, &events, Situation::RebootDeferred);
 }
+
+#[test]
+fn drift_is_repaired_without_a_reboot_while_the_window_is_closed() {
+    let events = [
+        configure(Some(MaintenanceScope::Reboots)),
+        INTO_WINDOW,
+        run(40, 10),
+        Event::Upkeep(0, Upkeep::EndWindow(0)),
+        Event::Drift(1),
+        run(30, 10),
+    ];
+    let world = world_after(&Setup::one_cluster(K3s, 1, 1), &events);
+    assert!(world.coverage.has(Situation::DriftRepaired));
+}

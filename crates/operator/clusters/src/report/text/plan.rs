@@ -4,8 +4,7 @@ use nico_terminal::tree::{Line, Span, Tone, list};
 
 use crate::report::plan_report::{PlanReport, PlanState, StepReport};
 
-use super::explanation::ends_with_cause;
-use super::explanation::of_explanations;
+use super::explanation::{ends_with_cause, of_explanations};
 use super::{plain, sentence, short};
 
 /// Renders the output of `nico plan`.

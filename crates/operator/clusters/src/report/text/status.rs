@@ -9,8 +9,7 @@ use nico_terminal::tree::{Branch, Line, Span, Tone, list, set};
 
 use crate::report::status::{ClusterReport, MachineReport, StatusReport};
 
-use super::explanation::ends_with_cause;
-use super::explanation::of_explanations;
+use super::explanation::{ends_with_cause, of_explanations};
 use super::{age, api, cluster_tone, faint, operator, plain, short, sync_name, sync_tone, unread};
 
 /// Renders the output of `nico status`.
