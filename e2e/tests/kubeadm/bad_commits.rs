@@ -62,6 +62,9 @@ macro_rules! firewall {
     };
 }
 
+// After the macro, which it uses.
+mod gates;
+
 const WATCHDOG: Commit = commit(
     "Add a watchdog that ends kube-proxy",
     UNITS,

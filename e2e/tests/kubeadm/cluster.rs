@@ -154,7 +154,7 @@ pub async fn kubectl(lab: &Lab, arguments: &[&str]) -> Result<String> {
         .await
 }
 
-/// The output of a `nico` command that succeeds, without wrapped lines.
+/// The output of a `nico` command without wrapped lines. It may report that the cluster is not ready.
 pub async fn nico(lab: &Lab, arguments: &[&str]) -> Result<String> {
     let mut command = tokio::process::Command::new(nico_binary()?);
     command
@@ -162,7 +162,10 @@ pub async fn nico(lab: &Lab, arguments: &[&str]) -> Result<String> {
         .arg("--kubeconfig")
         .arg(lab.stack.kubeconfig());
     let output = command.env("COLUMNS", "2000").output().await?;
-    ensure!(output.status.success(), "nico {arguments:?}: {output:?}");
+    ensure!(
+        matches!(output.status.code(), Some(0 | 3)),
+        "nico {arguments:?}: {output:?}"
+    );
     Ok(String::from_utf8(output.stdout)?)
 }
 

@@ -76,8 +76,8 @@ async fn certificates_that_last_minutes_are_renewed_without_a_failed_request() -
         cluster::wait_for(lab, "all certificates are renewed", is_renewed).await?;
         ensure!(Timestamp::now() < first, "the renewal ended after {first}");
         say(&format!(
-            "renewed {:#} before the expiry",
-            first.duration_since(Timestamp::now())
+            "renewed {} s before the expiry",
+            first.duration_since(Timestamp::now()).as_secs()
         ));
 
         // The workers have no such certificates, so only the request restarts them.
