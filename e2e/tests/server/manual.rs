@@ -33,13 +33,10 @@ fn objects(code: &Code) -> Vec<Value> {
             .filter_map(|word| serde_json::from_str(word).ok())
             .collect(),
     };
-    for word in code
-        .text
-        .replace("[]", "")
-        .split(|it: char| !it.is_alphanumeric() && it != '.')
-    {
-        let path = word.trim_matches('.');
-        if path.contains('.') && !path.ends_with(".rs") && !path.ends_with(".json") {
+    // A gate's expression names the fields of objects in the workload cluster.
+    let foreign = Vec::from_iter(found.iter().flat_map(expressions).flat_map(paths));
+    for path in paths(&code.text) {
+        if !foreign.contains(&path) {
             found.push(
                 path.rsplit('.')
                     .fold(Value::Null, |inner, name| json!({name: inner})),
@@ -53,6 +50,26 @@ fn objects(code: &Code) -> Vec<Value> {
     });
     found.retain(|it| it.get("spec").or(it.get("status")).is_some());
     found
+}
+
+fn paths(text: &str) -> Vec<String> {
+    text.replace("[]", "")
+        .split(|it: char| !it.is_alphanumeric() && it != '.')
+        .map(|word| word.trim_matches('.').to_owned())
+        .filter(|path| path.contains('.') && !path.ends_with(".rs") && !path.ends_with(".json"))
+        .collect()
+}
+
+fn expressions(value: &Value) -> Vec<&str> {
+    match value {
+        Value::Array(items) => items.iter().flat_map(expressions).collect(),
+        Value::Object(fields) => fields
+            .values()
+            .flat_map(expressions)
+            .chain(value["expression"].as_str())
+            .collect(),
+        _ => Vec::new(),
+    }
 }
 
 fn fits(value: &Value, schema: &Value) -> bool {
@@ -102,6 +119,8 @@ fn every_field_is_in_a_crd() {
     for page in [
         "`spec.rollout.fast`",
         "```yaml\nkind: Machine\nspec: {ref: a}\n```",
+        "```yaml\n# spec.fast\nobjects: {expression: spec.replicas > 0}\n```",
+        "```yaml\nspec: {rollout: {gates: [{objects: {sort: a, expression: spec.paused}}]}}\n```",
         r#"    kubectl patch x -p '{"spec": {"ip": 1}}'"#,
     ] {
         assert_eq!(
