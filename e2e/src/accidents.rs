@@ -9,7 +9,7 @@ use crate::{Lab, eventually, say};
 
 /// A mistake, and the manifests that its author has to apply again afterwards.
 pub struct Accident {
-    /// The arguments of `kubectl delete`.
+    /// The arguments of `kubectl delete`, beginning with the kind.
     deletes: &'static str,
     reapplied: &'static [Manifest],
 }
@@ -107,16 +107,24 @@ pub async fn survives(lab: &Lab, accident: &Accident) -> Result<()> {
     Ok(())
 }
 
-/// Runs `kubectl delete`, which has to find something.
+/// Runs `kubectl delete`, which has to find something, and waits until that is gone.
 ///
-/// # Errors
-/// If it fails or finds nothing.
-pub async fn delete(lab: &Lab, arguments: &str) -> Result<()> {
-    let command = format!("delete {arguments} --timeout=120s");
+/// kubectl 1.32 cannot do the waiting: it can take a recreated object for the deleted one, and then times out.
+async fn delete(lab: &Lab, arguments: &str) -> Result<()> {
+    let command = format!("delete {arguments} --wait=false");
     say(&command);
-    let output = lab.kubectl(&Vec::from_iter(command.split(' '))).await?;
+    let words = Vec::from_iter(command.split(' '));
+    let output = lab.kubectl(&words).await?;
     ensure!(output.contains("deleted"), "nothing was deleted: {output}");
-    Ok(())
+
+    let terminating = "jsonpath={.items[?(@.metadata.deletionTimestamp)].metadata.name}";
+    let list = ["get", words[1], "-A", "-o", terminating];
+    eventually("the deleted objects are gone", async || {
+        let names = lab.kubectl(&list).await?;
+        ensure!(names.trim().is_empty(), "still terminating: {names}");
+        Ok(Some(()))
+    })
+    .await
 }
 
 async fn is_ready(lab: &Lab) -> Result<()> {
