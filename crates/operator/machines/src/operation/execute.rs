@@ -63,20 +63,18 @@ pub(super) async fn execute(
         Step::Run(command) => {
             let session = session.expect("a command is planned only for a reachable host");
             let result = run(access, session, observed, &command).await;
+            let now = Timestamp::now();
+            if operation.spec.renew_certificates && result.is_ok() {
+                forget_certificate(context, operation).await;
+            }
             // The operation may have changed while the command ran, for example by a new annotation. Read it
             // again, so that a write conflict does not discard the command's result.
             let current = api.get_opt(&name).await?;
             let Some(current) = current.filter(|current| current.uid() == operation.uid()) else {
                 return Ok(None);
             };
-            let status = status_after(&current, &command, result, Timestamp::now());
-            let has_renewed =
-                current.spec.renew_certificates && status.phase == Some(OperationPhase::Succeeded);
-            let reported = report(context, &api, &current, status).await;
-            if has_renewed {
-                request_scan(context, &current).await;
-            }
-            reported
+            let status = status_after(&current, &command, result, now);
+            report(context, &api, &current, status).await
         }
         Step::Delete => {
             let parameters = DeleteParams::default().preconditions(Preconditions {
@@ -128,20 +126,24 @@ async fn report(
     Ok(())
 }
 
-/// Has the Machine's certificates read again. If this fails, the next regular scan reads them.
-async fn request_scan(context: &Context, operation: &MachineOperation) {
+/// Removes the expiry of the old certificate from the Machine, and has the new one read. Otherwise the deletion of the
+/// operation would leave no trace of the renewal, and the node would be restarted again. If this fails, the next
+/// regular scan corrects the expiry.
+async fn forget_certificate(context: &Context, operation: &MachineOperation) {
     let machines: Api<Machine> = Api::namespaced(
         context.client.clone(),
         &operation.namespace().unwrap_or_default(),
     );
-    let patch = Patch::Merge(
+    let (name, parameters) = (&operation.spec.machine_ref.name, as_controller());
+    let removal = Patch::Merge(json!({"status": {"certificate": null}}));
+    let scan = Patch::Merge(
         json!({"metadata": {"annotations": {RECONCILE_AT: Timestamp::now().to_string()}}}),
     );
-    let name = &operation.spec.machine_ref.name;
-    if let Err(error) = machines
-        .patch_metadata(name, &as_controller(), &patch)
-        .await
-    {
+    let written = async {
+        machines.patch_status(name, &parameters, &removal).await?;
+        machines.patch_metadata(name, &parameters, &scan).await
+    };
+    if let Err(error) = written.await {
         tracing::debug!(%error, machine = name, "cannot request a scan");
     }
 }

@@ -8,7 +8,7 @@ use kube::api::{DeleteParams, Patch, PatchParams, PostParams};
 use kube::runtime::wait::{await_condition, conditions};
 use kube::{Api, CustomResourceExt, ResourceExt};
 use nico_api::machine_operation::OperationPhase::{self, Failed, Pending, Running, Succeeded};
-use nico_api::{MachineOperation, labels};
+use nico_api::{Machine, MachineOperation, labels};
 use nico_ssh::test_server::{Behaviour, Reply, TestServer, key};
 use serde_json::{Value, json};
 
@@ -186,6 +186,29 @@ async fn a_disruption_waits_for_approval_an_activation_and_another_disruption() 
     lab.until("restart", Succeeded, "has been restarted").await;
     let reboot = lab.operations().get("reboot").await.unwrap();
     assert_eq!(reboot.phase(), Succeeded);
+}
+
+#[tokio::test]
+async fn a_renewal_removes_the_old_expiry_and_requests_a_scan() {
+    let lab = Lab::start().await;
+    let machines: Api<Machine> = Api::namespaced(lab.environment.client.clone(), "default");
+    let time = "2020-01-01T00:00:00Z";
+    let certificate = json!({"file": "a.crt", "notBefore": time, "notAfter": time});
+    let expiry = Patch::Merge(json!({"status": {"certificate": certificate}}));
+    let parameters = PatchParams::default();
+    machines
+        .patch_status("m", &parameters, &expiry)
+        .await
+        .unwrap();
+    for (name, renews) in [("restart", false), ("renewal", true)] {
+        let spec = json!({"type": "RestartKubernetes", "renewCertificates": renews});
+        lab.create(name, spec).await;
+        lab.until(name, Succeeded, "has been restarted").await;
+        let machine = machines.get("m").await.unwrap();
+        let is_requested = machine.annotations().contains_key(labels::RECONCILE_AT);
+        let is_removed = machine.status.unwrap().certificate.is_none();
+        assert_eq!((is_removed, is_requested), (renews, renews), "{name}");
+    }
 }
 
 #[tokio::test]

@@ -79,6 +79,24 @@ fn certificates_are_renewed_although_a_rollout_has_failed_and_git_is_down() {
     assert_eq!(world.operations.len(), 1);
 }
 
+#[test]
+fn a_renewal_is_not_repeated_if_its_operation_is_deleted_before_the_next_scan() {
+    let expire = Upkeep::Expire {
+        machine: 0,
+        days: 2,
+    };
+    let mut events = vec![Event::Upkeep(0, expire), Event::Probe];
+    events.extend([Event::OperateAll, Event::ApplyAll, Event::Pass(20)].repeat(8));
+    events.extend([
+        Event::DeleteOperations,
+        Event::OperateAll,
+        Event::OperateAll,
+    ]);
+    let world = world_after(&Setup::one_cluster(Kubeadm, 3, 2), &events);
+    assert!(world.coverage.has(Situation::CertificatesRenewed));
+    assert_eq!(world.operations.len(), 0);
+}
+
 /// The windows are closed when a cluster has formed.
 const INTO_WINDOW: Event = Event::Pass(900);
 

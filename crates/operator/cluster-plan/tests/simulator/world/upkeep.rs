@@ -127,6 +127,9 @@ impl World {
         if operation.spec.renew_certificates && expiry.is_some() {
             *expiry = Some(self.now + 365 * DAY);
             self.coverage.record(Situation::CertificatesRenewed);
+            self.change(machine, |it| {
+                it.status.get_or_insert_default().certificate = None;
+            });
         }
     }
 
