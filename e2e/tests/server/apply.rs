@@ -1,4 +1,4 @@
-//! `nico apply` asks before disks are erased.
+//! `nico apply` asks before disks are erased, and invalid gates and windows are refused.
 
 use std::fs;
 
@@ -85,5 +85,45 @@ async fn the_disks_in_the_pushed_layout_are_listed_and_confirmed_before_they_are
         warning.contains("cp-02") && !warning.contains("cp-01"),
         "{warning}"
     );
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_invalid_expression_or_time_zone_is_refused_with_its_position() -> Result<()> {
+    if skipped() {
+        return Ok(());
+    }
+    let laptop = Laptop::with_hosts(&[])?;
+    let _server = laptop.serve().await?;
+    let write = |expression: &str, zone: &str| {
+        let objects = json!({"apiVersion": "v1", "kind": "Pod", "expression": expression});
+        let rollout = json!({
+            "gates": [{"name": "pods", "objects": objects}],
+            "maintenance": {"timeZone": zone, "windows": [{"start": "22:00", "end": "04:00"}]},
+        });
+        let cluster = json!({
+            "apiVersion": "nico.homystack.com/v1alpha1", "kind": "KubernetesCluster", "metadata": {"name": "home"},
+            "spec": {"gitRepo": "file:///none", "controlPlane": {"machines": ["cp-01"]}, "rollout": rollout},
+        });
+        fs::write(laptop.path("cluster.json"), cluster.to_string())
+    };
+    let run = |script: &str| output(&mut laptop.shell(script)?);
+    let (valid, invalid) = ("status.phase == 'Running'", "status.phase = 'Running'");
+    // The cluster does not exist in the first round, and does in the second.
+    for _ in 0..2 {
+        for (expression, zone, field, cause) in [
+            (invalid, "UTC", "gates[0].objects.expression", "column 14"),
+            (valid, "CEST", "maintenance.timeZone", "\"CEST\"; use"),
+        ] {
+            write(expression, zone)?;
+            for command in ["nico apply", "kubectl apply", "kubectl apply --server-side"] {
+                let said = run(&format!("! {command} -f cluster.json 2>&1"))?;
+                let is_named = said.contains(&format!("spec.rollout.{field}"));
+                ensure!(is_named && said.contains(cause), "{command}: {said}");
+            }
+        }
+        write(valid, "Europe/Berlin")?;
+        run("kubectl apply --server-side -f cluster.json")?;
+    }
     Ok(())
 }

@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use jiff::civil::Date;
+use serde_json::Value;
 use tokio::net::TcpListener;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
@@ -20,7 +21,7 @@ use crate::faults::Faults;
 #[cfg(feature = "simulation")]
 use crate::faults::Window;
 use crate::state::Api;
-use crate::status::Status;
+use crate::status::{Cause, Status};
 use crate::transport::{
     CertificateError, Certificates, Connections, Interceptor, Listener, Mount, Pair, Responder,
     kubeconfig, server_config, usual_names,
@@ -83,6 +84,7 @@ pub struct Builder {
     public_certificate: Option<Pair>,
     cipher: Option<Arc<dyn Cipher>>,
     interceptor: Option<Arc<dyn Interceptor>>,
+    validation: fn(&Value) -> Vec<Cause>,
 }
 
 /// A running Kubernetes API server. It ends when it is dropped or [shut down](Self::shutdown).
@@ -260,6 +262,13 @@ impl Builder {
         self
     }
 
+    /// Refuses a custom object for which `validation` returns a cause that the stored object does not have.
+    #[must_use]
+    pub fn validation(mut self, validation: fn(&Value) -> Vec<Cause>) -> Self {
+        self.validation = validation;
+        self
+    }
+
     /// Starts the server. When this returns, it serves.
     ///
     /// # Errors
@@ -300,7 +309,10 @@ impl Builder {
                 Audit::to_file(&path).map_err(|source| StartError::Audit { path, source })?;
             access = access.with_audit(audit);
         }
-        let api = Arc::new(Api::new(storage, access, shutdown.clone()));
+        let api = Arc::new(Api {
+            validation: self.validation,
+            ..Api::new(storage, access, shutdown.clone())
+        });
         for namespace in bootstrap::NAMESPACES {
             bootstrap::ensure_namespace(&api, namespace).await?;
             controllers::furnish(&api, namespace, &certificates.authority).await?;
@@ -378,6 +390,7 @@ impl Server {
             public_certificate: None,
             cipher: None,
             interceptor: None,
+            validation: |_| Vec::new(),
         }
     }
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use serde_json::Value;
 use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
 
@@ -11,6 +12,7 @@ use crate::metrics::Metrics;
 use crate::registry::{Kind, Registry};
 use crate::request::Request;
 use crate::request::path::ResourcePath;
+use crate::status::Cause;
 use nico_apiserver_storage::Storage;
 
 /// Everything that requests and controllers share.
@@ -30,6 +32,8 @@ pub struct Api {
     pub metrics: Metrics,
     /// Ends watches.
     pub shutdown: CancellationToken,
+    /// Checks custom objects beyond their schemas.
+    pub validation: fn(&Value) -> Vec<Cause>,
 }
 
 /// The object, or the collection, that a request is about.
@@ -56,6 +60,7 @@ impl Api {
             addresses: Mutex::default(),
             metrics: Metrics::default(),
             shutdown,
+            validation: |_| Vec::new(),
         }
     }
 }

@@ -15,13 +15,14 @@ use kube::config::KubeConfigOptions;
 use kube::runtime::conditions::is_crd_established;
 use kube::runtime::wait::await_condition;
 use kube::{Api, Client, Config, ResourceExt};
-use nico_apiserver::Authorization;
 use nico_apiserver::storage::Durable;
+use nico_apiserver::{Authorization, Cause};
+use nico_enrolment::preflight::invalid_rollout_fields;
 use nico_runtime::causes::chain;
 use nico_runtime::server_status::ServerStatus;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
 
@@ -88,6 +89,7 @@ impl Server {
             .storage(storage.clone())
             .authorization(Authorization::Rbac)
             .interceptor(gate.clone())
+            .validation(invalid_rollout)
             .event_ttl(EVENT_TTL)
             .certificates(directory.certificates())
             .server_certificate(directory.server_certificate());
@@ -216,6 +218,16 @@ async fn own_client(api: &nico_apiserver::Server, gate: &Gate) -> Result<Client,
         Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await?;
     config.proxy_url = None;
     Ok(Client::try_from(config)?)
+}
+
+/// Returns the errors in a cluster's gates and windows that its CRD cannot express.
+fn invalid_rollout(object: &Value) -> Vec<Cause> {
+    let cause = |(field, problem): (String, String)| {
+        let problem = problem.trim_start_matches(&format!("{field} is "));
+        let message = format!("Invalid value: {}", problem.trim_start_matches("invalid: "));
+        Cause::new(field, "FieldValueInvalid", message)
+    };
+    Vec::from_iter(invalid_rollout_fields(object).into_iter().map(cause))
 }
 
 async fn install_crds(client: &Client) -> Result<(), Error> {

@@ -104,7 +104,7 @@ pub async fn update(api: &Api, update: Update<'_>) -> Result<Written, WriteError
         Some(_) => None,
     };
     count_generation(kind, &mut new, old, subresource);
-    let Judgement { causes, tolerated } = judge(kind, &new, Some((old, subresource)));
+    let Judgement { causes, tolerated } = judge(api, kind, &new, Some((old, subresource)));
     if !causes.is_empty() {
         return Err(Status::invalid(kind.kind_name(), name_of(old), causes).into());
     }
@@ -238,7 +238,7 @@ pub async fn create(
         topology::label(api, &mut object, &node).await?;
     }
     let _reserved = addresses::reserve(api, kind, &mut object, None).await?;
-    let Judgement { causes, .. } = judge(kind, &object, None);
+    let Judgement { causes, .. } = judge(api, kind, &object, None);
     if !causes.is_empty() {
         return Err(Status::invalid(kind.kind_name(), name_of(&object), causes));
     }
@@ -300,7 +300,7 @@ struct Judgement {
     tolerated: Vec<String>,
 }
 
-fn judge(kind: &Kind, new: &Value, update: Option<(&Value, Option<&str>)>) -> Judgement {
+fn judge(api: &Api, kind: &Kind, new: &Value, update: Option<(&Value, Option<&str>)>) -> Judgement {
     let mut tolerated = Vec::new();
     let mut causes = match update {
         None => objects::validate_metadata(kind, &new["metadata"]),
@@ -331,6 +331,11 @@ fn judge(kind: &Kind, new: &Value, update: Option<(&Value, Option<&str>)>) -> Ju
     }
     if let Some(scale) = kind.custom().and_then(|custom| custom.scale.as_ref()) {
         causes.extend(objects::validate_scale(scale, new, status_only));
+    }
+    if causes.is_empty() && kind.custom().is_some() && !status_only {
+        let stored = old.map(api.validation).unwrap_or_default();
+        causes = (api.validation)(new);
+        causes.retain(|it| !stored.contains(it));
     }
     Judgement { causes, tolerated }
 }

@@ -209,6 +209,24 @@ mod tests {
     }
 
     #[test]
+    fn each_invalid_gate_and_window_of_a_cluster_is_reported() {
+        let objects = json!({"apiVersion": "v1", "kind": "Pod", "expression": "true &&\na = 1"});
+        let rollout = json!({
+            "gates": [{"name": "a", "objects": objects}],
+            "maintenance": {"timeZone": "CEST", "windows": []},
+        });
+        let findings = invalid(
+            &json!({"kind": "KubernetesCluster", "metadata": {"name": "a"}, "spec": {"rollout": rollout}}),
+        );
+        let [Finding::Failed(gate), Finding::Failed(zone)] = &findings[..] else {
+            panic!("{findings:?}");
+        };
+        let position = "spec.rollout.gates[0].objects.expression is invalid: line 2, column 3";
+        assert!(gate.contains(position), "{gate}");
+        assert!(zone.contains("maintenance.timeZone is \"CEST\""), "{zone}");
+    }
+
+    #[test]
     fn unusable_values_are_reported_with_their_field() {
         let limit = |limit| json!({"rollout": {"maxUnavailableWorkers": limit}});
         let key = " ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJdD7y3aLq454yWBdwLWbieU1ebz9/cu7/QEXn9OIeZJ root@a\n";

@@ -114,6 +114,16 @@ async fn an_invalid_commit_changes_nothing_and_is_reported_with_file_and_line() 
             "9: KubernetesCluster/home: spec.rollout.maxUnavailableWorkers is \"two\"",
         ),
         (
+            "cluster.yaml",
+            lab.cluster("  rollout:\n    gates:\n    - name: a\n      objects:\n        apiVersion: v1\n        kind: Pod\n        expression: a = 1\n"),
+            "14: KubernetesCluster/home: spec.rollout.gates[0].objects.expression is invalid: line 1, column 3",
+        ),
+        (
+            "cluster.yaml",
+            lab.cluster("  rollout:\n    maintenance:\n      windows: [{start: '22:00', end: '04:00'}]\n      timeZone: CEST\n"),
+            "11: KubernetesCluster/home: spec.rollout.maintenance.timeZone is \"CEST\"",
+        ),
+        (
             "z.yaml",
             machine("b", "  sshKeySecretRef:\n    name: My key\n"),
             "8: Machine/b: spec.sshKeySecretRef.name is \"My key\"",
