@@ -35,7 +35,7 @@ pub fn of(world: &World) -> Vec<Ongoing> {
         Some(Ongoing {
             object: node.reference(),
             layer: Layer::Nodes,
-            message: "NICO is draining it before updating its machine".to_owned(),
+            message: "NICO has cordoned it for a change to its machine".to_owned(),
             since: since.parse().ok(),
         })
     });
@@ -158,7 +158,7 @@ mod tests {
         let expected = [
             "KubernetesCluster default/paused: the cluster is paused. Resume it.",
             "KubernetesCluster default/rolling: Rolling out a.",
-            "Node w-01: NICO is draining it before updating its machine",
+            "Node w-01: NICO has cordoned it for a change to its machine",
             "Machine default/resting: is in maintenance: NICO does not change it",
             "Kustomization flux-system/new: Flux is applying it: runs health checks",
         ];

@@ -5,6 +5,9 @@ use nico_terminal::text::abridge;
 /// The starts of the messages whose first line says only that Nix has failed, and may give advice.
 const NIX_TASKS: [&str; 2] = ["cannot evaluate the flake output ", "cannot build "];
 
+/// The lines that every activation prints.
+const PROGRESS: [&str; 2] = ["activating the configuration...", "setting up /etc..."];
+
 /// Maximum number of lines of details, and of a log.
 const MAX_LINES: usize = 12;
 
@@ -121,9 +124,16 @@ fn of_builder(log: &str) -> (Option<&str>, Vec<&str>) {
 
 /// The log of an activation starts with the last lines of each failed unit, below the unit's name.
 fn of_units(log: &str) -> (Option<&str>, Vec<&str>) {
-    let lines = Vec::from_iter(log.lines().take(MAX_LINES));
+    let mut lines = Vec::from_iter(log.lines().take(MAX_LINES));
+    let has_logged = lines.first().is_some_and(|it| it.ends_with(" logged:"));
+    if has_logged {
+        // The progress of the activation, and the `systemctl status` after its warning, add nothing to those lines.
+        let status = (lines.iter()).position(|it| it.starts_with("warning: the following units"));
+        lines.truncate(status.unwrap_or(MAX_LINES));
+        lines.retain(|it| !it.contains("the following units: ") && !PROGRESS.contains(it));
+    }
     let said = lines.iter().filter(|it| !it.ends_with(" logged:"));
-    let first_words = lines.get(1).filter(|_| lines[0].ends_with(" logged:"));
+    let first_words = lines.get(1).filter(|_| has_logged);
     let error = said
         .take(6)
         .find(|it| is_error(it) && !it.starts_with("warning:"));

@@ -86,3 +86,13 @@ fn the_headline_quotes_the_program_that_failed() {
         assert_eq!(cause.headline, expected);
     }
 }
+
+#[test]
+fn the_status_of_a_unit_is_quoted_only_if_the_unit_logged_nothing() {
+    let status = "warning: the following units failed: a.service\n  Process: 7 ExecStart=/bin/a (status=203/EXEC)";
+    let quote = |log: &str| Cause::of("a.service failed").quote(log, false).join("\n");
+    let logged = "a.service logged:\nunknown flag";
+    let progress = "stopping the following units: a.service\nactivating the configuration...";
+    assert_eq!(quote(&format!("{logged}\n{progress}\n{status}")), logged);
+    assert_eq!(quote(status), status);
+}
