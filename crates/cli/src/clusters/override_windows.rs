@@ -69,11 +69,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         until: now + arguments.duration,
         gates: arguments.gates,
     };
-    let skipped = if request.gates {
-        "gates and maintenance windows"
-    } else {
-        "maintenance windows"
-    };
+    let skipped = request.skipped();
     let until = request.until.strftime("%F %H:%M UTC").to_string();
     let cluster =
         edits::annotate(&api, name, labels::OVERRIDE, &json!(request).to_string()).await?;

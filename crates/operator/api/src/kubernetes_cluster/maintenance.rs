@@ -65,3 +65,13 @@ pub struct Override {
     #[serde(default)]
     pub gates: bool,
 }
+
+impl Override {
+    /// Names what is skipped, for a message.
+    pub fn skipped(&self) -> &'static str {
+        match self.gates {
+            true => "gates and maintenance windows",
+            false => "maintenance windows",
+        }
+    }
+}

@@ -35,11 +35,7 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
 
 fn of_override(subject: &Subject<'_>) -> Option<Notice> {
     let request = subject.cluster.active_override(subject.now)?;
-    let skipped = if request.gates {
-        "gates and maintenance windows"
-    } else {
-        "maintenance windows"
-    };
+    let skipped = request.skipped();
     let cancel = subject.command("override", &format!("{} --cancel", subject.report.name));
     Some(Notice {
         reason: "Overridden".to_owned(),
@@ -52,7 +48,7 @@ fn of_override(subject: &Subject<'_>) -> Option<Notice> {
     })
 }
 
-/// The commands of NICO refuse such a spec, but `kubectl` does not.
+/// NICO refuses such a spec, but an API server other than `nico server` accepts it from `kubectl`.
 fn invalid_spec(subject: &Subject<'_>) -> Option<Notice> {
     let strategy = subject.cluster.spec.rollout.as_ref()?;
     let (_, cause) = nico_gates::invalid_fields(strategy).into_iter().next()?;
