@@ -3,6 +3,7 @@
 use std::fs;
 
 use anyhow::{Context, Result, ensure};
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use nico_e2e::{eventually, say, skipped_without};
 use nico_sandbox::tutorial::{HOSTS, PROGRAMS, REPOSITORY};
 
@@ -20,7 +21,7 @@ const BROKEN_PACKAGE: &str = r#"environment.etc."probe".text = toString (derivat
 });"#;
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes about eight minutes; run it with ./scripts/test --long"]
+#[ignore = "takes about six minutes; run it with ./scripts/test --long"]
 async fn every_view_names_the_cause_of_a_failure_until_it_is_over() -> Result<()> {
     if skipped_without(&[browser::PROGRAMS, PROGRAMS].concat()) {
         return Ok(());
@@ -36,6 +37,7 @@ async fn every_view_names_the_cause_of_a_failure_until_it_is_over() -> Result<()
     a_typo(&laptop, &browser).await?;
     a_failed_build(&laptop, &browser).await?;
     a_rejected_manifest(&laptop, &browser).await?;
+    a_closed_window_and_gate(&laptop, &browser).await?;
     a_failed_unit(&laptop, &browser).await?;
 
     laptop.host_mut("w-02")?.power_off();
@@ -229,6 +231,29 @@ async fn a_rejected_manifest(laptop: &Laptop, browser: &Browser) -> Result<()> {
     )?;
     all_say(laptop, browser, &[cause, "Fix the manifest", UNHARMED]).await?;
     browser.photograph_page("manifest")?;
+    revert(laptop).await
+}
+
+async fn a_closed_window_and_gate(laptop: &Laptop, browser: &Browser) -> Result<()> {
+    let hour = |hours| (Timestamp::now() + SignedDuration::from_hours(hours)).strftime("%H:00");
+    let (start, end) = (hour(6), hour(7));
+    let waits = format!(
+        "minHealthyTime: 8s,
+    maintenance: {{timeZone: UTC, windows: [{{start: '{start}', end: '{end}'}}]}},
+    gates: [{{name: storage, objects: {{apiVersion: v1, kind: Node, expression: has(metadata.labels.synced)}}}}]"
+    );
+    let manifest = laptop.path("clusters/manifests/cluster.yaml");
+    let text = fs::read_to_string(&manifest)?;
+    fs::write(manifest, text.replace("minHealthyTime: 8s", &waits))?;
+    push(laptop, r#"environment.etc."motd".text = "Hi";"#, "Greet")?;
+    let phrases = ["is waiting: the next maintenance window opens on"];
+    all_say(laptop, browser, &phrases).await?;
+    browser.photograph_page("window")?;
+
+    laptop.nico("override home")?;
+    all_say(laptop, browser, &["is waiting: the gate storage is closed"]).await?;
+    browser.photograph_page("gate")?;
+    laptop.nico("override home --cancel")?;
     revert(laptop).await
 }
 
