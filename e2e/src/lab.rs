@@ -164,6 +164,26 @@ impl Lab {
             .await?)
     }
 
+    /// Runs `nico`, and returns its standard output and error without wrapped lines.
+    ///
+    /// # Errors
+    /// When it fails. Reporting that a cluster is not ready is no failure.
+    pub async fn nico(&self, arguments: &[&str]) -> Result<String> {
+        let mut command = tokio::process::Command::new(nico_binary()?);
+        command
+            .args(arguments)
+            .arg("--kubeconfig")
+            .arg(self.stack.kubeconfig());
+        let output = command.env("COLUMNS", "2000").output().await?;
+        let text = String::from_utf8([output.stdout, output.stderr].concat())?;
+        ensure!(
+            matches!(output.status.code(), Some(0 | 3)),
+            "nico {arguments:?}, {}: {text}",
+            output.status
+        );
+        Ok(text)
+    }
+
     /// `kubectl`, for its standard output.
     ///
     /// # Errors

@@ -154,21 +154,6 @@ pub async fn kubectl(lab: &Lab, arguments: &[&str]) -> Result<String> {
         .await
 }
 
-/// The output of a `nico` command without wrapped lines. It may report that the cluster is not ready.
-pub async fn nico(lab: &Lab, arguments: &[&str]) -> Result<String> {
-    let mut command = tokio::process::Command::new(nico_binary()?);
-    command
-        .args(arguments)
-        .arg("--kubeconfig")
-        .arg(lab.stack.kubeconfig());
-    let output = command.env("COLUMNS", "2000").output().await?;
-    ensure!(
-        matches!(output.status.code(), Some(0 | 3)),
-        "nico {arguments:?}: {output:?}"
-    );
-    Ok(String::from_utf8(output.stdout)?)
-}
-
 /// The output of a shell command that succeeds on a host.
 pub fn run_on(lab: &Lab, host: &str, command: &str) -> Result<String> {
     let sandbox = lab.stack.sandbox();

@@ -10,7 +10,7 @@ use serde_json::json;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::clients::{self, ApiClient};
-use crate::cluster::{self, kubectl, nico, run_on};
+use crate::cluster::{self, kubectl, run_on};
 
 fn expiry(status: &KubernetesClusterStatus) -> Option<Timestamp> {
     Some(status.certificate.as_ref()?.not_after.0)
@@ -89,7 +89,7 @@ async fn certificates_that_last_minutes_are_renewed_without_a_failed_request() -
             )
         };
         let before = start_of_kubelet()?;
-        say(&nico(lab, &["restart", "home", "--yes"]).await?);
+        say(&lab.nico(&["restart", "home", "--yes"]).await?);
         let status = cluster::wait_for(lab, "the restart ends", |it| {
             (it.restart.iter()).any(|it| it.pending.is_empty() || it.failure.is_some())
         });

@@ -2,26 +2,14 @@
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use nico_api::kubernetes_cluster::KubernetesClusterStatus;
-use nico_e2e::{commit_runs, nico_binary, say};
+use nico_e2e::{commit_runs, say};
 use tokio::task::block_in_place;
 
 use super::*;
 
-/// The standard output and error of a `nico` command.
-async fn nico(lab: &Lab, arguments: &[&str]) -> Result<String> {
-    let mut command = tokio::process::Command::new(nico_binary()?);
-    command
-        .args(arguments)
-        .arg("--kubeconfig")
-        .arg(lab.stack.kubeconfig());
-    let output = command.env("COLUMNS", "2000").output().await?;
-    let text = String::from_utf8([output.stdout, output.stderr].concat())?;
-    say(&text);
-    Ok(text)
-}
-
 async fn says(lab: &Lab, arguments: &[&str], expected: &str) -> Result<()> {
-    let output = nico(lab, arguments).await?;
+    let output = lab.nico(arguments).await?;
+    say(&output);
     ensure!(output.contains(expected), "{arguments:?}: {output}");
     Ok(())
 }
@@ -95,12 +83,9 @@ async fn reboots_wait_for_their_window_and_take_one_node_at_a_time() -> Result<(
         invalid["spec"]["rollout"]["maintenance"]["timeZone"] = json!("Berlin");
         let file = lab.kubectl.directory().join("invalid.json");
         std::fs::write(&file, invalid.to_string())?;
-        says(
-            lab,
-            &["apply", &file.to_string_lossy()],
-            "spec.rollout.maintenance.timeZone is \"Berlin\"",
-        )
-        .await?;
+        let applied = lab.nico(&["apply", &file.to_string_lossy()]).await;
+        let error = applied.err().context("it was applied")?.to_string();
+        ensure!(error.contains("timeZone is \"Berlin\""), "{error}");
 
         says(
             lab,
@@ -151,7 +136,7 @@ async fn reboots_wait_for_their_window_and_take_one_node_at_a_time() -> Result<(
         )
         .await?;
 
-        nico(lab, &["override", "home"]).await?;
+        lab.nico(&["override", "home"]).await?;
         let is_rolling_out = |it: &KubernetesClusterStatus| {
             nico_api::condition::is_true(&it.conditions, conditions::ROLLING_OUT)
         };
@@ -160,7 +145,7 @@ async fn reboots_wait_for_their_window_and_take_one_node_at_a_time() -> Result<(
         ensure!(
             rebooted.len() == 5,
             "{rebooted:?}: {}",
-            nico(lab, &["status", "home"]).await?
+            lab.nico(&["status", "home"]).await?
         );
         for configuration in lab.configurations().list(&ListParams::default()).await? {
             let status = configuration.status.unwrap_or_default();

@@ -3,7 +3,6 @@
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
 use super::*;
-use crate::cluster::nico;
 
 const CLOSES_PORT: Commit = commit(
     "Close the port of the database",
@@ -60,7 +59,7 @@ spec: {attacher: csi.example.com, nodeName: w-01, source: {persistentVolumeName:
 /// Waits until `nico status` says something, and returns its output.
 async fn says(lab: &Lab, text: &str) -> Result<String> {
     let look = async || {
-        let output = nico(lab, &["status", "home"]).await?;
+        let output = lab.nico(&["status", "home"]).await?;
         ensure!(output.contains(text), "{output}");
         Ok(output)
     };
@@ -128,14 +127,14 @@ async fn a_gate_catches_a_commit_that_breaks_only_a_workload() -> Result<()> {
 
         let (id, content) = CLOSES_PORT.push(lab).await?;
         says(lab, "waits for a maintenance window").await?;
-        nico(lab, &["override", "home"]).await?;
+        lab.nico(&["override", "home"]).await?;
         // The Service that the Job calls does not exist yet.
         says(
             lab,
             "the gate smoke is closed: Job default/nico-gate-smoke-",
         )
         .await?;
-        say(&nico(lab, &["plan", "home"]).await?);
+        say(&lab.nico(&["plan", "home"]).await?);
         let service = [
             "expose",
             "deployment/web",
@@ -205,7 +204,7 @@ async fn a_gate_catches_a_commit_that_breaks_only_a_workload() -> Result<()> {
             "the skipped Pod was evicted"
         );
 
-        nico(lab, &["override", "home", "--cancel"]).await?;
+        lab.nico(&["override", "home", "--cancel"]).await?;
         let waiting = says(lab, "waits for a maintenance window").await?;
         ensure!(
             waiting.contains("2/2 updated") && waiting.contains("0/3 updated"),
