@@ -301,9 +301,12 @@ fn first_activations(world: &World, number: usize, plan: &Plan) -> Result<(), St
         // Such a machine is already in the cluster, so this action is not a join.
         let is_member = world.has_member_data(number, &machine_of(created));
         // A former member that was readopted is repaired before the others are updated, like a reinstalled one.
-        let data = world.hosts[&machine_of(created)].data;
-        let is_readopted = created.annotations().contains_key(labels::RESTORED)
-            && data.is_some_and(|it| it.cluster == number && it.member.is_some());
+        let host = &world.hosts[&machine_of(created)];
+        let was_member = match host.data {
+            Some(data) => data.cluster == number && data.member.is_some(),
+            None => host.installation > 0 && role(created) == Role::ControlPlane,
+        };
+        let is_readopted = created.annotations().contains_key(labels::RESTORED) && was_member;
         if created.spec.hold
             || is_member
             || is_readopted

@@ -113,6 +113,21 @@ fn a_commit_that_breaks_only_pods_is_left_on_no_node() {
 }
 
 #[test]
+fn a_running_member_is_not_restarted_while_the_quorum_rests_on_an_unverified_one() {
+    let mut setup = Setup::one_cluster(K0s, 3, 0);
+    setup.clusters[0].drains = false;
+    let events = [
+        push_that_breaks(Component::Kubelet, 8),
+        run(3, 13),
+        Event::Push(0, Quality::Good),
+        Event::ToggleApiServer(0),
+        Event::Request(1, OperationType::Reboot),
+        run(10, 17),
+    ];
+    converges(&setup, &events);
+}
+
+#[test]
 fn a_failed_join_of_the_second_control_plane_keeps_the_quorum() {
     for distribution in [K3s, Kubeadm] {
         let mut setup = Setup::one_cluster(distribution, 3, 0);

@@ -114,8 +114,10 @@ impl<'a> ClusterState<'a> {
         let node = |machine: &'a MachineState| {
             let stage = stage::of(machine, input.attempt);
             // A node that stays down after its reboot no longer counts as rebooting, so it can be repaired.
+            // Nor does one whose gates cannot be checked, because they never time out during an outage.
             let operation = machine.operations.iter().find(|operation| {
                 input.is_unfinished(operation)
+                    && (input.is_reachable() || !operation.awaits_gates())
                     && (operation.finished_at.is_none() || !machine.facts.needs_repair())
             });
             let update = stage.is_in_progress().then_some(Change::Update);

@@ -48,7 +48,8 @@ pub(super) fn check_for(
     machine: &MachineState,
 ) -> Option<Box<GateCheck>> {
     let is_needed = !input.gates.is_empty() || !input.soak_time.is_zero();
-    (is_needed && machine.facts.is_serving()).then(Box::default)
+    // A cluster that has never responded could never pass it.
+    (is_needed && machine.facts.is_serving() && input.is_reachable()).then(Box::default)
 }
 
 /// Whether the machine has not passed the gates after its last update. It may be what keeps them closed.

@@ -7,7 +7,7 @@ use nico_etcd::{Effect, Quorum};
 
 use crate::plan::baseline;
 use crate::plan::etcd::{Membership, Peer};
-use crate::plan::facts::Repair::WaitsToJoin;
+use crate::plan::facts::Repair::{UnverifiedChange, WaitsToJoin};
 use crate::plan::facts::Truth::No;
 use crate::plan::readiness::MachineState;
 use crate::role::Role;
@@ -189,8 +189,8 @@ fn serving_control_plane(
     blockers
 }
 
-/// Blocks a restart if etcd would lose its quorum. Members that are activating a system count as down. If the member
-/// list is unknown, each control plane Node counts as one member, and a Ready Node as a healthy one.
+/// Blocks a restart if etcd would lose its quorum. Members that are activating or verifying a system count as down. If
+/// the member list is unknown, each control plane Node counts as one member, and a Ready Node as a healthy one.
 pub(super) fn quorum_at_risk(
     cluster: &ClusterState<'_>,
     machine: &MachineState,
@@ -227,8 +227,14 @@ pub(super) fn quorum_at_risk(
         }
     }
     let is_activating = |it: &MachineState| cluster.node(it).is_some_and(|it| it.is_activating);
+    // A change that is unverified may yet stop its member. Two such machines must not wait for each other.
+    let may_fail = |it: &MachineState| {
+        it.facts.has(UnverifiedChange) && !machine.awaits_health_check() && input.is_reachable()
+    };
     let may_stop = |it: &&MachineState| match input.etcd {
-        Some(_) => input.peer_of(it).is_some_and(Peer::votes) && is_activating(it),
+        Some(_) => {
+            input.peer_of(it).is_some_and(Peer::votes) && (is_activating(it) || may_fail(it))
+        }
         None => is_node(it) && !it.facts.is_down() && (it.facts.is_in_doubt() || is_activating(it)),
     };
     let others = all.filter(|it| it.machine != machine.machine);

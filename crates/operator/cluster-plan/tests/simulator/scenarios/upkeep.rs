@@ -181,3 +181,30 @@ fn drift_is_repaired_without_a_reboot_while_the_window_is_closed() {
     let world = world_after(&Setup::one_cluster(K3s, 1, 1), &events);
     assert!(world.coverage.has(Situation::DriftRepaired));
 }
+
+#[test]
+fn a_gate_does_not_hold_back_the_fix_for_an_api_that_has_never_responded() {
+    let mut setup = Setup::one_cluster(Unknown, 3, 2);
+    setup.starts_ready = false;
+    let events = [configure(None), push_that_breaks(Component::ApiServer, 0)];
+    converges(&setup, &events);
+}
+
+#[test]
+fn a_restarted_node_that_awaits_its_gates_does_not_block_the_repair_of_an_outage() {
+    let expire = Upkeep::Expire {
+        machine: 0,
+        days: 20,
+    };
+    let mut setup = Setup::one_cluster(Kubeadm, 5, 2);
+    setup.clusters[0].drains = false;
+    let events = [
+        configure(None),
+        Event::Upkeep(0, expire),
+        Event::Restore { with_owners: true },
+        run(7, 13),
+        Event::Reinstall(0),
+        Event::StrandControlPlane(0),
+    ];
+    converges(&setup, &events);
+}
