@@ -75,8 +75,8 @@ pub(super) enum Disruption<'a> {
 }
 
 impl<'a> Disruption<'a> {
-    /// The serving machine that is about to be taken out of service. `None` for a repair, and for a disruption that
-    /// has begun and so has to be finished.
+    /// The machine that is about to be taken out of service. `None` for a repair, and for a disruption that has begun
+    /// and so has to be finished.
     fn begins(self, cluster: &ClusterState<'_>) -> Option<&'a MachineState> {
         let machine = match self {
             Self::Update(machine) => {
@@ -88,9 +88,10 @@ impl<'a> Disruption<'a> {
                 (is_new && operation.etcd_member.is_none()).then_some(machine)
             }
             // Certificates must not expire while their renewal waits.
-            Self::Restart { machine, need, .. } => {
-                (need.urgency < Urgency::Urgent).then_some(machine)
-            }
+            Self::Restart { need, .. } if need.urgency == Urgency::Urgent => None,
+            // Until then, a renewal repairs nothing.
+            Self::Restart { machine, need, .. } if !need.is_requested => return Some(machine),
+            Self::Restart { machine, .. } => Some(machine),
             Self::Remove(machine) => {
                 (machine.drain().is_none() && !cluster.is_leaving_etcd(machine)).then_some(machine)
             }

@@ -227,9 +227,11 @@ pub(super) fn quorum_at_risk(
         }
     }
     let is_activating = |it: &MachineState| cluster.node(it).is_some_and(|it| it.is_activating);
-    // A change that is unverified may yet stop its member. Two such machines must not wait for each other.
+    // An unverified change may yet stop its member. Two such machines must not wait for each other, and one that is
+    // leaving is never verified.
+    let can_wait = !machine.awaits_health_check() && input.is_reachable();
     let may_fail = |it: &MachineState| {
-        it.facts.has(UnverifiedChange) && !machine.awaits_health_check() && input.is_reachable()
+        can_wait && it.facts.has(UnverifiedChange) && cluster.node(it).is_some()
     };
     let may_stop = |it: &&MachineState| match input.etcd {
         Some(_) => {

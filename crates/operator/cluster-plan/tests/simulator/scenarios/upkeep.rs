@@ -208,3 +208,18 @@ fn a_restarted_node_that_awaits_its_gates_does_not_block_the_repair_of_an_outage
     ];
     converges(&setup, &events);
 }
+
+#[test]
+fn the_status_is_stable_while_a_lost_join_token_holds_back_a_reboot_whose_gate_is_open() {
+    let events = [
+        configure(None),
+        Event::Pass(900),
+        Event::LoseToken(0),
+        Event::LoseCopies(0),
+        Event::DeleteDefinition,
+        Event::Request(0, OperationType::Reboot),
+        Event::Recover,
+        run(8, 16),
+    ];
+    converges(&Setup::one_cluster(K0s, 3, 2), &events);
+}

@@ -39,6 +39,18 @@ fn only_the_disruption_of_a_healthy_node_waits() {
 }
 
 #[test]
+fn the_restart_of_an_unhealthy_node_waits_only_if_it_is_for_certificates_that_have_time() {
+    for (urgency, waits) in [
+        (Urgency::None, false),
+        (Urgency::Due, true),
+        (Urgency::Urgent, false),
+    ] {
+        let case = outside(All, "w-1 current down").restarting(&["w-1"], urgency);
+        assert_eq!(case.moves().is_empty(), waits, "{urgency:?}");
+    }
+}
+
+#[test]
 fn the_scope_decides_which_changes_wait() {
     fn request(case: &mut Case, urgency: Urgency, reboots: bool) {
         let need = Need {
