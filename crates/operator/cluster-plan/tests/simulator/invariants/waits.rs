@@ -10,6 +10,7 @@ use nico_cluster_plan::action::Action;
 use nico_cluster_plan::observed::{Observed, Workload};
 use nico_cluster_plan::plan::Plan;
 use nico_cluster_plan::plan::annotations::RolloutAnnotations;
+use nico_cluster_plan::plan::readiness::has_run;
 
 use crate::configuration::machine_of;
 use crate::coverage::Situation;
@@ -47,7 +48,11 @@ fn begins(
             ));
         }
         Action::UpdateConfiguration(it) if RolloutAnnotations::of(it).changing_since.is_some() => {
-            let is_change = !RolloutAnnotations::of(it).health_check.has_passed()
+            // A join waits for neither, even if its host still runs after its Machine was deleted.
+            let is_change = observed
+                .configuration_of(&machine_of(it))
+                .is_some_and(has_run)
+                && !RolloutAnnotations::of(it).health_check.has_passed()
                 && !world.runs_staged_system(number, &machine_of(it));
             (
                 is_change.then(|| machine_of(it))?,
