@@ -85,12 +85,12 @@ use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use nico_api::kubernetes_cluster::KubernetesClusterStatus;
+use nico_api::kubernetes_cluster::{BlockerStatus, KubernetesClusterStatus};
 use nico_api::labels;
 use nico_api::names::MachineName;
 
 use crate::action::Action;
-use crate::observed::Observed;
+use crate::observed::{Observed, Workload};
 
 use inventory::Inventory;
 use requeue::requeue_after;
@@ -162,16 +162,38 @@ pub fn plan(observed: &Observed, intervals: &Intervals, now: Timestamp) -> Plan 
         };
     }
     let assessment = assess(&inventory, now);
-    let status = status::of(&inventory, &assessment, now);
+    let mut status = status::of(&inventory, &assessment, now);
     let expiry = rollback::expiry(observed).filter(|_| has_finalizer(observed));
     let mut actions = Vec::from_iter(expiry);
     actions.extend(actions::of(&inventory, &assessment, now));
+    if actions.is_empty() && !status.blockers.iter().any(queries::is_for_gate) {
+        status.blockers.extend(gates_still_needed(observed, now));
+    }
     Plan {
         actions,
         to_examine: to_examine(&assessment),
         requeue_after: requeue_after(observed, &assessment, &status, intervals, now),
         status,
     }
+}
+
+/// The blockers of changes that have passed the gates, but cannot act yet. The gates are checked only for a blocker,
+/// so without these the status would alternate between open and unchecked gates.
+fn gates_still_needed(observed: &Observed, now: Timestamp) -> Vec<BlockerStatus> {
+    if observed
+        .workload
+        .view()
+        .is_none_or(|it| it.gates.is_empty())
+    {
+        return vec![];
+    }
+    let mut unchecked = observed.clone();
+    if let Workload::Reachable(view) = &mut unchecked.workload {
+        view.gates.clear();
+    }
+    let blocked = assess(&Inventory::of(&unchecked), now).rollout.blocked;
+    let blockers = blocked.iter().map(rollout::Blocked::status);
+    blockers.filter(queries::is_for_gate).collect()
 }
 
 fn to_examine(assessment: &Assessment) -> Vec<MachineName> {

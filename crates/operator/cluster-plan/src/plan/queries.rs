@@ -16,7 +16,7 @@ use nico_api::reason::{BlockerClass, BlockerReason};
 use nico_api::{Machine, MachineOperation, NixosConfiguration, labels};
 use nico_distribution::{Distribution, Inspection};
 
-use crate::observed::{Claim, Node, Observed, OwnedSecret, Workload};
+use crate::observed::{Claim, Node, Observed, Workload};
 use crate::role::Role;
 
 use super::annotations::RolloutAnnotations;
@@ -67,23 +67,16 @@ fn is_open(operation: &MachineOperation) -> bool {
     })
 }
 
+pub(super) fn is_for_gate(blocker: &BlockerStatus) -> bool {
+    let reasons = [BlockerReason::GateCheck, BlockerReason::GateClosed];
+    reasons.iter().any(|it| blocker.reason == it.as_str())
+}
+
 /// The round in which the gates are checked; `None` unless a change waits for them. The round changes before and
 /// after each disruption, so that an earlier Job does not count.
 pub fn gate_round(observed: &Observed) -> Option<String> {
-    // No change would follow an open gate, so the status would alternate between open and unchecked.
-    let lacks_token = match observed.join_token {
-        OwnedSecret::Unusable(_) => true,
-        OwnedSecret::Missing => {
-            observed.configurations.is_empty() && !observed.cluster.spec.adopted
-        }
-        OwnedSecret::Ours { .. } | OwnedSecret::Foreign => false,
-    };
-    if lacks_token {
-        return None;
-    }
     let mut blockers = observed.cluster.status.iter().flat_map(|it| &it.blockers);
-    let reasons = [BlockerReason::GateCheck, BlockerReason::GateClosed];
-    blockers.find(|it| reasons.iter().any(|reason| it.reason == reason.as_str()))?;
+    blockers.find(|it| is_for_gate(it))?;
     let configurations = observed.configurations.values().map(|it| {
         let check = RolloutAnnotations::without_previous(it).health_check;
         (

@@ -42,6 +42,14 @@ fn begins(
                 .configuration_of(machine)
                 .filter(|it| it.spec.hold && attempt.starts_with("sha256:"));
             let is_staying = world.clusters[number].selects(machine);
+            // A removal that began with the etcd member, while the machine was down, is finished.
+            let member = world.clusters[number].etcd.members.get(machine);
+            let member = member.map(|it| format!("{:x}", it.id));
+            let mut operations = observed.operations.iter();
+            let has_begun = operations.any(|it| member.is_some() && it.spec.etcd_member == member);
+            if has_begun && !is_staying {
+                return None;
+            }
             return Some((
                 machine.clone(),
                 is_staying && staged.is_some_and(|it| it.spec.activation.is_some()),

@@ -223,3 +223,16 @@ fn the_status_is_stable_while_a_lost_join_token_holds_back_a_reboot_whose_gate_i
     ];
     converges(&Setup::one_cluster(K0s, 3, 2), &events);
 }
+
+#[test]
+fn the_status_is_stable_while_no_host_can_remove_a_member_whose_gate_is_open() {
+    let mut setup = Setup::one_cluster(Kubeadm, 5, 2);
+    setup.clusters[0].drains = false;
+    let events = [
+        configure(None),
+        Event::ToggleMachine(4),
+        Event::Restore { with_owners: false },
+        Event::OperateAll,
+    ];
+    converges(&setup, &events);
+}
