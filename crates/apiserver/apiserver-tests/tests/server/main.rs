@@ -19,4 +19,5 @@ mod services;
 mod several_servers;
 mod storage;
 mod support;
+mod validation;
 mod workloads;
