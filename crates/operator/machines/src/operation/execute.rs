@@ -63,6 +63,7 @@ pub(super) async fn execute(
         Step::Run(command) => {
             let session = session.expect("a command is planned only for a reachable host");
             let result = run(access, session, observed, &command).await;
+            // Read before the scan is requested, because the cluster ignores a scan from before the operation's end.
             let now = Timestamp::now();
             if operation.spec.renew_certificates && result.is_ok() {
                 forget_certificate(context, operation).await;
@@ -144,7 +145,7 @@ async fn forget_certificate(context: &Context, operation: &MachineOperation) {
         machines.patch_metadata(name, &parameters, &scan).await
     };
     if let Err(error) = written.await {
-        tracing::debug!(%error, machine = name, "cannot request a scan");
+        tracing::debug!(%error, machine = name, "cannot have the renewed certificates read");
     }
 }
 
