@@ -2831,6 +2831,17 @@ spec:
 
 
 ---
+# Source: nico/templates/admission.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: nico-admission
+rules:
+  - apiGroups: [admissionregistration.k8s.io]
+    resources: [validatingwebhookconfigurations]
+    resourceNames: [nico-admission]
+    verbs: [get, list, watch, patch]
+---
 # Source: nico/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -2884,6 +2895,21 @@ rules:
     resources: [leases]
     verbs: [list]
 ---
+# Source: nico/templates/admission.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: nico-admission
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: nico-admission
+subjects:
+  - kind: ServiceAccount
+    name: nico-operator
+    namespace: "nico-system"
+
+---
 # Source: nico/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -2924,6 +2950,18 @@ subjects:
     name: nico-operator
     namespace: "nico-system"
 
+---
+# Source: nico/templates/admission.yaml
+apiVersion: v1
+kind: Service
+metadata:
+  name: nico-admission
+  namespace: "nico-system"
+spec:
+  selector:
+    app.kubernetes.io/name: nico-operator
+  ports:
+    - {name: https, port: 443, targetPort: admission}
 ---
 # Source: nico/templates/monitoring.yaml
 apiVersion: v1
@@ -2986,9 +3024,14 @@ spec:
               value: |
                 max-free = 15G
                 min-free = 5G
+            - name: NICO_ADMISSION_WEBHOOK
+              value: nico-admission
+            - name: NICO_ADMISSION_PORT
+              value: "9443"
           ports:
             - {name: metrics, containerPort: 8080}
             - {name: probes, containerPort: 8081}
+            - {name: admission, containerPort: 9443}
           readinessProbe:
             httpGet: {path: /readyz, port: probes}
             timeoutSeconds: 5
@@ -3033,3 +3076,33 @@ spec:
                   items:
                     - path: namespace
                       fieldRef: {fieldPath: metadata.namespace}
+
+---
+# Source: nico/templates/admission.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata:
+  name: nico-admission
+webhooks:
+  - name: kubernetesclusters.nico.homystack.com
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Fail
+    # The operator adds the caBundle.
+    clientConfig:
+      service:
+        name: nico-admission
+        namespace: "nico-system"
+        path: /validate
+    rules:
+      - apiGroups: [nico.homystack.com]
+        apiVersions: [v1alpha1]
+        resources: [kubernetesclusters]
+        operations: [CREATE, UPDATE]
+        scope: Namespaced
+    # No other write depends on the operator.
+    matchConditions:
+      - name: sets-gates-or-windows
+        expression: >-
+          ['gates', 'maintenance'].exists(field, object.?spec.?rollout[?field].hasValue() &&
+          (oldObject == null || oldObject.?spec.?rollout[?field] != object.?spec.?rollout[?field]))

@@ -12,6 +12,13 @@ crds:
   # Install and upgrade the CRDs with the chart. Uninstalling the chart keeps them.
   install: true
 
+# A webhook that refuses invalid health gates and maintenance windows when they are applied.
+admission:
+  enabled: true
+  # While the API server cannot reach the operator, `Fail` refuses new gates and windows, and `Ignore` accepts them unchecked.
+  failurePolicy: Fail
+  port: 9443
+
 # Environment variables listed in `nico operator --help`, such as `NIO_BUILD_ON: target`.
 env: {}
 

@@ -22,7 +22,7 @@ spec:
       # Replaced by the `token` volume, which Nix builds cannot read.
       automountServiceAccountToken: false
       enableServiceLinks: false
-      {{- if .Values.netboot.interface }}
+      {{- if (.Values.netboot).interface }}
       # DHCP broadcasts do not reach a Pod network.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
@@ -43,18 +43,24 @@ spec:
                 {{- range $name, $value := .Values.nixConfig }}
                 {{ $name }} = {{ include "nico.text" $value }}
                 {{- end }}
-            {{- if .Values.netboot.interface }}
+            {{- if (.Values.admission).enabled }}
+            - name: NICO_ADMISSION_WEBHOOK
+              value: nico-admission
+            - name: NICO_ADMISSION_PORT
+              value: {{ .Values.admission.port | quote }}
+            {{- end }}
+            {{- if (.Values.netboot).interface }}
             - name: NICO_NETBOOT
               value: {{ .Values.netboot.interface | quote }}
             - name: NICO_BOOT_NAMESPACE
               value: {{ .Values.netboot.namespace | default .Release.Namespace | quote }}
             {{- end }}
-            {{- if .Values.volumes.backups.persistent }}
+            {{- if (.Values.volumes.backups).persistent }}
             - name: NICO_BACKUP_DIRECTORY
               value: /var/lib/nico-backups
             {{- end }}
             {{- range $name, $value := .Values.env }}
-            {{- if has $name (list "NICO_IDENTITY" "NICO_NAMESPACE" "NICO_NETBOOT" "NICO_BOOT_NAMESPACE" "NIX_CONFIG" "NIO_BASE_CONFIG_PATH" "METRICS_PORT" "HEALTH_CHECK_PORT") }}
+            {{- if has $name (list "NICO_IDENTITY" "NICO_NAMESPACE" "NICO_ADMISSION_WEBHOOK" "NICO_ADMISSION_PORT" "NICO_NETBOOT" "NICO_BOOT_NAMESPACE" "NIX_CONFIG" "NIO_BASE_CONFIG_PATH" "METRICS_PORT" "HEALTH_CHECK_PORT") }}
             {{- fail (printf "env.%s is set by the chart" $name) }}
             {{- end }}
             - name: {{ $name }}
@@ -63,6 +69,9 @@ spec:
           ports:
             - {name: metrics, containerPort: 8080}
             - {name: probes, containerPort: 8081}
+            {{- if (.Values.admission).enabled }}
+            - {name: admission, containerPort: {{ .Values.admission.port -}} }
+            {{- end }}
           readinessProbe:
             httpGet: {path: /readyz, port: probes}
             timeoutSeconds: 5
@@ -78,11 +87,13 @@ spec:
             seccompProfile: {type: RuntimeDefault}
             capabilities:
               drop: [ALL]
-              add: [CHOWN, DAC_OVERRIDE, FOWNER, KILL, SETGID, SETUID{{ if .Values.netboot.interface }}, NET_BIND_SERVICE{{ end }}]
+              add: [CHOWN, DAC_OVERRIDE, FOWNER, KILL, SETGID, SETUID{{ if (.Values.netboot).interface }}, NET_BIND_SERVICE{{ end }}]
           volumeMounts:
             - {name: store, mountPath: /nix}
             - {name: mirrors, mountPath: /var/lib/nico}
+            {{- if .Values.volumes.backups }}
             - {name: backups, mountPath: /var/lib/nico-backups}
+            {{- end }}
             - {name: tmp, mountPath: /tmp}
             - {name: token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}

@@ -1,4 +1,4 @@
-{{- if .Values.netboot.interface }}
+{{- if (.Values.netboot).interface }}
 {{- $namespace := .Values.netboot.namespace | default .Release.Namespace }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

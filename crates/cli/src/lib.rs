@@ -111,7 +111,7 @@ enum Command {
     ///
     /// Runs the controllers for Machines, NixosConfigurations, MachineOperations, KubernetesClusters, EtcdBackups and
     /// EtcdRestores.
-    Operator(Box<operator::Arguments>),
+    Operator(Box<operator::Standalone>),
     Status(status::Arguments),
     /// Pause a cluster, so that NICO changes none of its machines.
     ///

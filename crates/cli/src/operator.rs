@@ -1,5 +1,6 @@
 //! `nico operator`: the controllers of machines and clusters in one process.
 
+mod admission;
 mod kinds;
 mod netboot;
 mod settings;
@@ -9,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::Context as _;
+use clap::Args;
 use kube::{Client, Config};
 use nico_api::labels::PAUSED_AFTER_RESTORE;
 use nico_api::operator::{LEASE, VERSION};
@@ -30,6 +32,15 @@ pub(crate) use settings::Arguments;
 /// The source of the operator's Events.
 const REPORTER: &str = "nico-operator";
 
+/// The options of `nico operator`. `nico server` shares all but those of the webhook.
+#[derive(Args)]
+pub(crate) struct Standalone {
+    #[command(flatten)]
+    operator: Arguments,
+    #[command(flatten, next_help_heading = "Admission webhook options")]
+    admission: admission::Arguments,
+}
+
 /// The metrics of all controllers.
 #[derive(Clone)]
 pub(crate) struct Metrics {
@@ -49,7 +60,8 @@ pub(crate) fn register_metrics(registry: &mut Registry) -> Metrics {
     }
 }
 
-pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
+pub(crate) async fn run(standalone: Standalone) -> anyhow::Result<()> {
+    let arguments = standalone.operator;
     if let Some(settings) = arguments.boot.dnsmasq()? {
         return Ok(Screen::new().write(&settings)?);
     }
@@ -59,7 +71,14 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         "cannot find a Kubernetes API server; set KUBECONFIG, or run `nico server`, which includes one",
     )?;
     info!(version = version::BUILD, api = %config.cluster_url, "connecting");
-    let operator = Operator::start(arguments, connection::client(config)?, stop).await?;
+    let client = connection::client(config)?;
+    if let Some(settings) = standalone.admission.settings(arguments.namespace(&client)) {
+        let address = nico_admission::serve(client.clone(), settings, stop.clone())
+            .await
+            .context("cannot serve the admission webhook; choose another --admission-port")?;
+        info!(%address, "serving the admission webhook");
+    }
+    let operator = Operator::start(arguments, client, stop).await?;
     operator.lead(Timing::default()).await
 }
 
@@ -86,11 +105,7 @@ impl Operator {
         client: Client,
         stop: CancellationToken,
     ) -> anyhow::Result<Self> {
-        let namespace = arguments
-            .namespace
-            .as_deref()
-            .unwrap_or(client.default_namespace())
-            .to_owned();
+        let namespace = arguments.namespace(&client).to_owned();
         let settings = arguments.machines().configurations;
         let netboot = arguments
             .boot

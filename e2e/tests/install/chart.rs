@@ -69,6 +69,14 @@ fn the_chart_has_the_least_privileges_and_refuses_what_cannot_work() -> Result<(
     let helm = Helm::new(&home.path().join("kubeconfig"));
     let least: Vec<Value> = serde_saphyr::from_multiple(include_str!("../../../deploy/rbac.yaml"))?;
     ensure!(helm.template(&format!("{RELEASE} --show-only templates/rbac.yaml"))? == least[1..]);
+    // `helm upgrade --reuse-values` omits the values that the installed release did not have.
+    let earlier = "admission=null,netboot=null,volumes.backups=null";
+    for values in [earlier, "admission.enabled=false"] {
+        let rendered = helm.run(&format!(
+            "template {RELEASE} --set {values},crds.install=false"
+        ))?;
+        ensure!(!rendered.to_lowercase().contains("admission"), "{rendered}");
+    }
     for (values, why) in [
         ("replicas=2", "replicas"),
         ("volumes.store.size=much", "size"),

@@ -1,5 +1,6 @@
-//! The operator's chart and image, its dashboards and alerts, and the flake.
+//! The operator's chart and image, its webhook, dashboards and alerts, and the flake.
 
+mod admission;
 mod chart;
 mod flake;
 mod image;

@@ -20,8 +20,12 @@ impl Prometheus {
     /// Scrapes what the ServiceMonitor leads to, with the rules of the PrometheusRule.
     pub(crate) async fn start(lab: &Lab, helm: &Helm, folder: &Path) -> Result<Self> {
         let objects = helm.template("charts/nico --set serviceMonitor.enabled=true,prometheusRule.enabled=true,dashboards.enabled=true")?;
-        let object =
-            |kind: &'static str| objects.iter().find(|it| it["kind"] == kind).context(kind);
+        let object = |kind: &'static str| {
+            let mut named = objects
+                .iter()
+                .filter(|it| it["metadata"]["name"] == "nico-operator");
+            named.find(|it| it["kind"] == kind).context(kind)
+        };
         let (monitor, service) = (&object("ServiceMonitor")?["spec"], object("Service")?);
         let selector = monitor["selector"]["matchLabels"]
             .as_object()

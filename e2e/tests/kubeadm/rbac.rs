@@ -1,19 +1,11 @@
 //! The operator with the chart's ServiceAccount, against a real kube-apiserver.
 
-use std::os::unix::fs::symlink;
-use std::path::Path;
-
-use anyhow::{Context, Result, ensure};
-use nico_e2e::{Helm, Lab, accidents, kubeadm_or_skip};
-use nico_sandbox::kubeadm::Kubeadm;
-use nico_sandbox::kubectl::Kubectl;
-use nico_sandbox::{FIVE_HOSTS, tools};
-use nico_testbed::ControlPlane;
+use anyhow::{Result, ensure};
+use nico_e2e::{Helm, Lab, Management, accidents, kubeadm_or_skip};
+use nico_sandbox::FIVE_HOSTS;
 use serde_json::json;
 
 use crate::cluster;
-
-const NAMESPACE: &str = "nico-system";
 
 /// An operation that changes nothing, because etcd has no such member.
 const OPERATION: &str = "apiVersion: nio.homystack.com/v1alpha1
@@ -30,26 +22,14 @@ async fn under_the_charts_rbac_no_request_is_refused_and_no_deletion_changes_a_h
     let Some(kubeadm) = kubeadm_or_skip().filter(|_| !Helm::is_missing()) else {
         return Ok(());
     };
-    let mut lab = Lab::prepare(FIVE_HOSTS, &[("NICO_NAMESPACE", NAMESPACE)], &[]).await?;
-    let directory = lab.stack.sandbox().directory().to_owned();
-    let address = lab.stack.sandbox().network().gateway().octets();
-    link_binaries(&kubeadm, &directory)?;
-    let real = ControlPlane::start_from(&directory, address).await?;
-    let administrator = directory.join("real.kubeconfig");
-    std::fs::write(&administrator, real.kubeconfig())?;
-    lab.kubectl = lab.kubectl.with_kubeconfig(&administrator);
-    lab.client = real.client().await?;
-
-    let install = format!("install nico charts/nico --namespace {NAMESPACE} --create-namespace");
-    Helm::new(&administrator).run(&install)?;
-    lab.kubectl(&["wait", "--for=condition=Established", "crd", "--all"])
-        .await?;
-    let kubeconfig = directory.join("operator.kubeconfig");
-    write_operator_kubeconfig(&lab, real.kubeconfig(), &kubeconfig).await?;
+    let (management, mut lab) = Management::start(&kubeadm, FIVE_HOSTS).await?;
 
     // Shows that this identity is restricted, and that a refusal is counted.
     let before = refusals(&lab).await?;
-    let operator = Kubectl::new(&kubeconfig, &directory);
+    let operator = lab
+        .kubectl
+        .clone()
+        .with_kubeconfig(&management.operator_kubeconfig);
     ensure!(
         operator
             .run(&["get", "--raw", "/api/v1/pods"])
@@ -59,7 +39,6 @@ async fn under_the_charts_rbac_no_request_is_refused_and_no_deletion_changes_a_h
     let expected = refusals(&lab).await?;
     ensure!(expected > before, "a refused request is not counted");
 
-    lab.stack.set_operator_kubeconfig(kubeconfig);
     lab.restart_operator()?;
     lab.run(async |lab| {
         survive_every_accident(lab).await?;
@@ -114,25 +93,6 @@ async fn update_shrink_and_delete(lab: &Lab) -> Result<()> {
     ])
     .await?;
     lab.assert_nothing_is_left().await
-}
-
-fn link_binaries(kubeadm: &Kubeadm, directory: &Path) -> Result<()> {
-    for name in ["kube-apiserver", "kube-controller-manager"] {
-        symlink(kubeadm.releases()[0].binary(name), directory.join(name))?;
-    }
-    Ok(symlink(
-        tools::find("etcd").context("no etcd")?,
-        directory.join("etcd"),
-    )?)
-}
-
-async fn write_operator_kubeconfig(lab: &Lab, administrator: &str, path: &Path) -> Result<()> {
-    let token = lab
-        .kubectl(&["create", "token", "nico-operator", "--namespace", NAMESPACE])
-        .await?;
-    let mut kubeconfig: serde_json::Value = serde_saphyr::from_str(administrator)?;
-    kubeconfig["users"][0]["user"] = json!({"token": token.trim()});
-    Ok(std::fs::write(path, kubeconfig.to_string())?)
 }
 
 /// How many requests the API server did not authorize. RBAC has "no opinion" on those.

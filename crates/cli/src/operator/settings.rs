@@ -90,6 +90,13 @@ pub(crate) struct Arguments {
 }
 
 impl Arguments {
+    /// Returns the namespace of the operator's own objects.
+    pub(super) fn namespace<'a>(&'a self, client: &'a kube::Client) -> &'a str {
+        self.namespace
+            .as_deref()
+            .unwrap_or(client.default_namespace())
+    }
+
     /// What concerns the machine layer.
     pub(crate) fn machines(&self) -> nico_machines::Settings {
         nico_machines::Settings {

@@ -161,6 +161,8 @@ fn start_apiserver(
                 path("service-accounts.key")
             ),
             "--service-cluster-ip-range=10.0.0.0/24".to_owned(),
+            // Without kube-proxy, a webhook is only reachable at the endpoints of its Service.
+            "--enable-aggregator-routing".to_owned(),
             // Nobody makes the ServiceAccounts that Pods would have to have.
             "--disable-admission-plugins=ServiceAccount".to_owned(),
         ],

@@ -52,6 +52,26 @@ pub struct Endpoint {
     pub port: u16,
 }
 
+impl Endpoint {
+    /// Returns a listener and its address. `purpose` names the server in an error.
+    ///
+    /// # Errors
+    /// Fails if the port cannot be bound.
+    pub async fn listen(
+        self,
+        purpose: &'static str,
+    ) -> Result<(TcpListener, SocketAddr), ListenError> {
+        let failed = |source| ListenError {
+            endpoint: self,
+            purpose,
+            source,
+        };
+        let listener = bind(self).await.map_err(failed)?;
+        let address = listener.local_addr().map_err(failed)?;
+        Ok((listener, address))
+    }
+}
+
 impl From<u16> for Endpoint {
     fn from(port: u16) -> Self {
         Self {
@@ -121,13 +141,7 @@ async fn serve(
     router: Router,
     shutdown: CancellationToken,
 ) -> Result<SocketAddr, ListenError> {
-    let failed = |source| ListenError {
-        endpoint,
-        purpose,
-        source,
-    };
-    let listener = listen(endpoint).await.map_err(failed)?;
-    let address = listener.local_addr().map_err(failed)?;
+    let (listener, address) = endpoint.listen(purpose).await?;
     tokio::spawn(shutdown.run_until_cancelled_owned(accept(listener, router, HEADER_TIMEOUT)));
     Ok(address)
 }
@@ -148,7 +162,7 @@ async fn accept(mut listener: TcpListener, router: Router, header_timeout: Durat
 }
 
 /// Without an address, listens on IPv6 and IPv4, or only on IPv4 if the host has no IPv6.
-async fn listen(Endpoint { address, port }: Endpoint) -> std::io::Result<TcpListener> {
+async fn bind(Endpoint { address, port }: Endpoint) -> std::io::Result<TcpListener> {
     if let Some(address) = address {
         return TcpListener::bind((address, port)).await;
     }

@@ -48,7 +48,7 @@ fn of_override(subject: &Subject<'_>) -> Option<Notice> {
     })
 }
 
-/// NICO refuses such a spec, but an API server other than `nico server` accepts it from `kubectl`.
+/// A management cluster stores such a spec if the admission webhook is off.
 fn invalid_spec(subject: &Subject<'_>) -> Option<Notice> {
     let strategy = subject.cluster.spec.rollout.as_ref()?;
     let (_, cause) = nico_gates::invalid_fields(strategy).into_iter().next()?;

@@ -1,0 +1,90 @@
+//! Answers an `AdmissionReview` for a KubernetesCluster.
+
+use nico_api::kubernetes_cluster::RolloutStrategy;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+#[derive(Deserialize)]
+pub(crate) struct Review {
+    request: Request,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Request {
+    uid: String,
+    #[serde(default)]
+    object: Value,
+    #[serde(default)]
+    old_object: Value,
+}
+
+impl Review {
+    /// An error that is already stored is only a warning, so that it does not block a change to another gate.
+    pub(crate) fn answer(self) -> Value {
+        let stored = problems(&self.request.old_object);
+        let (old, new): (Vec<_>, Vec<_>) = problems(&self.request.object)
+            .into_iter()
+            .partition(|it| stored.contains(it));
+        let mut response =
+            json!({"uid": self.request.uid, "allowed": new.is_empty(), "warnings": old});
+        if !new.is_empty() {
+            // Not `Invalid`, to which `kubectl apply --force` responds by deleting the cluster.
+            response["status"] =
+                json!({"code": 400, "reason": "BadRequest", "message": new.join("; ")});
+        }
+        json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response})
+    }
+}
+
+/// The API server has checked the schema before it calls the webhook.
+fn problems(cluster: &Value) -> Vec<String> {
+    let strategy = RolloutStrategy::deserialize(&cluster["spec"]["rollout"]);
+    let invalid = strategy.iter().flat_map(nico_gates::invalid_fields);
+    invalid.map(|(_, problem)| problem).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn cluster(expression: &str, zone: &str) -> Value {
+        let objects = json!({"apiVersion": "v1", "kind": "Pod", "expression": expression});
+        json!({"spec": {"rollout": {
+            "gates": [{"name": "pods", "objects": objects}],
+            "maintenance": {"timeZone": zone, "windows": [{"start": "22:00", "end": "04:00"}]},
+        }}})
+    }
+
+    #[test]
+    fn only_new_errors_are_refused() {
+        let (gate, zone) = ("gates[0].objects.expression", "maintenance.timeZone");
+        let valid = || cluster("true", "UTC");
+        let table: [(_, _, &[&str], &[&str]); 7] = [
+            (Value::Null, valid(), &[], &[]),
+            (Value::Null, cluster("a =", "CEST"), &[gate, zone], &[]),
+            (valid(), cluster("true", "CEST"), &[zone], &[]),
+            (cluster("a =", "CEST"), valid(), &[], &[]),
+            (cluster("a =", "CEST"), cluster("a =", "UTC"), &[], &[gate]),
+            (
+                cluster("a =", "CEST"),
+                cluster("a =", "PDT"),
+                &[zone],
+                &[gate],
+            ),
+            (cluster("a =", "CEST"), Value::Null, &[], &[]),
+        ];
+        for (old, new, refused, warned) in table {
+            let review = json!({"request": {"uid": "7", "object": new, "oldObject": old}});
+            let response = &Review::deserialize(&review).unwrap().answer()["response"];
+            let named = |part: &str| {
+                let text = response[part].to_string();
+                Vec::from_iter([gate, zone].into_iter().filter(|it| text.contains(it)))
+            };
+            assert_eq!(response["uid"], "7");
+            assert_eq!(response["allowed"], refused.is_empty(), "{review}");
+            assert_eq!(named("status"), refused, "{review}");
+            assert_eq!(named("warnings"), warned, "{review}");
+        }
+    }
+}
