@@ -1,6 +1,8 @@
 //! The chart's admission webhook, called by a real kube-apiserver.
 
 use anyhow::{Context, Result, ensure};
+use kube::api::{ObjectMeta, PostParams};
+use nico_api::KubernetesCluster;
 use nico_e2e::{Helm, Lab, Management, eventually, kubeadm_or_skip};
 use serde_json::{Value, json};
 
@@ -22,6 +24,11 @@ async fn an_invalid_expression_or_time_zone_is_refused_and_no_other_write_needs_
     lab.run(async |lab| {
         is_checked(lab).await?;
         invalid_settings_are_refused(lab).await?;
+        let backup = eventually("the operator manages the cluster", async || {
+            let cluster = lab.clusters().get("home").await?;
+            Ok(cluster.metadata.finalizers.is_some().then_some(cluster))
+        })
+        .await?;
 
         // The operator's `caBundle` survives an upgrade without its help.
         lab.stack.stop_operator();
@@ -29,6 +36,7 @@ async fn an_invalid_expression_or_time_zone_is_refused_and_no_other_write_needs_
         helm.run(UPGRADE)?;
         ensure!(ca_bundle(lab).await? == bundle);
         only_new_gates_and_windows_wait(lab).await?;
+        restore(lab, backup).await?;
 
         helm.run(&format!("{UPGRADE} --set admission.failurePolicy=Ignore"))?;
         eventually("an invalid gate is stored", async || {
@@ -111,6 +119,18 @@ async fn only_new_gates_and_windows_wait(lab: &Lab) -> Result<()> {
     let mut without_window = rollout(VALID, "UTC");
     without_window["maintenance"].take();
     apply(lab, "home", &without_window, &[]).await.map(drop)
+}
+
+/// Creates a cluster from its backup, under another name. The manual has users do that while no operator runs.
+async fn restore(lab: &Lab, mut backup: KubernetesCluster) -> Result<()> {
+    backup.metadata = ObjectMeta {
+        name: Some("restored".to_owned()),
+        finalizers: backup.metadata.finalizers,
+        ..ObjectMeta::default()
+    };
+    let parameters = PostParams::default();
+    lab.clusters().create(&parameters, &backup).await?;
+    Ok(())
 }
 
 /// Waits until the API server has loaded the webhook's current configuration.
