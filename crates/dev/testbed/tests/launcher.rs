@@ -26,7 +26,7 @@ for option; do
         --authorization-mode=*) mode=$value ;;
         --service-account-signing-key-file=*) key=$value ;;
         --service-account-key-file=* | --service-account-issuer=*) ;;
-        --service-cluster-ip-range=* | --disable-admission-plugins=*) ;;
+        --service-cluster-ip-range=* | --disable-admission-plugins=* | --enable-aggregator-routing) ;;
         *) echo "unknown option $option" >&2; exit 2 ;;
     esac
 done
