@@ -156,15 +156,6 @@ pub async fn back_up_before_an_upgrade(cluster: &mut Cluster<'_>) -> Result<()> 
         .await?
         .pop()
         .and_then(|it| it.status?.kubernetes_version);
-    // A backup from the second in which a rollout starts would be recent enough.
-    cluster
-        .wait_for("the next second", async |it| {
-            it.last_backup
-                .clone()
-                .filter(|it| it.time.0.as_second() < jiff::Timestamp::now().as_second())
-                .context("none")
-        })
-        .await?;
     set_version(
         cluster.lab.stack.sandbox().repository(),
         &Distribution::K3s.version_with("1.33.1"),

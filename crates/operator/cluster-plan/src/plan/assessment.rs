@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
+use nico_api::etcd_backup::Trigger;
 use nico_api::names::MachineName;
 use nico_api::{MachineOperation, NixosConfiguration, labels};
 
@@ -151,7 +152,8 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
     let started = started.map_or(now, |it| it.0);
     // A backup from the days in which the rollout has waited for its window is too old.
     let opened = window::opened_at(&observed.cluster, now);
-    let awaited_backup = backups::awaited(observed, opened.map_or(started, |it| it.max(started)));
+    let since = opened.map_or(started, |it| it.max(started));
+    let awaited_backup = backups::awaited(observed, Trigger::Upgrade, since);
     let restarts = restart::needs(inventory, now);
     let input = RolloutInput {
         machines: &touchable,

@@ -2,6 +2,7 @@
 //!
 //! The cluster only creates EtcdBackups. Their own controller takes, stores and deletes them.
 
+use std::cmp::Ordering;
 use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -50,9 +51,12 @@ fn cause(failure: &EtcdBackup) -> String {
 }
 
 /// What a change waits for if it needs a backup that was started at `since` or later; `None` if it need not wait.
-pub(super) fn awaited(observed: &Observed, since: Timestamp) -> Option<String> {
-    // Times in a status have whole seconds.
-    let is_recent = |it: &&EtcdBackup| it.time().as_second() >= since.as_second();
+pub(super) fn awaited(observed: &Observed, change: Trigger, since: Timestamp) -> Option<String> {
+    let is_recent = |it: &&EtcdBackup| match it.time().as_second().cmp(&since.as_second()) {
+        // Times in a status have whole seconds, so any other backup may have started before the change.
+        Ordering::Equal => it.spec.trigger == change,
+        order => order.is_gt(),
+    };
     if observed.cluster.spec.backup.is_none() || last_good(observed).filter(is_recent).is_some() {
         return None;
     }
@@ -105,7 +109,8 @@ pub(super) fn before_deletion(
     if is_skipped || has_begun || !has_data || cluster.spec.adopted {
         return None;
     }
-    let mut message = awaited(observed, cluster.metadata.deletion_timestamp.as_ref()?.0)?;
+    let deleted = cluster.metadata.deletion_timestamp.as_ref()?.0;
+    let mut message = awaited(observed, Trigger::Deletion, deleted)?;
     if last_failure(observed).is_some() {
         message += &format!(
             "; to go on without it, run `nico delete {} --skip-backup`",

@@ -80,8 +80,13 @@ fn a_deletion_waits_for_a_backup_that_started_after_it() {
     };
     assert_eq!(actions(&deleted(&[(Succeeded, 61)])), ["Deletion"]);
     assert_eq!(actions(&deleted(&[(Running, 59)])), [""; 0]);
-    assert_eq!(actions(&deleted(&[(Succeeded, 60)])), ["remove w-01"]);
+    assert_eq!(actions(&deleted(&[(Succeeded, 59)])), ["remove w-01"]);
     assert_eq!(actions(&deleted(&[(Failed, 40)])), ["Deletion"]);
+
+    let mut same_second = deleted(&[(Succeeded, 60)]);
+    assert_eq!(actions(&same_second), ["Deletion"]);
+    same_second.observed.backups[0].spec.trigger = Trigger::Deletion;
+    assert_eq!(actions(&same_second), ["remove w-01"]);
 
     let mut world = deleted(&[(Failed, 5)]);
     let (_, message) = condition_of(&world, "Ready");
