@@ -1,5 +1,6 @@
 //! A sandbox with CRDs, operator and clients.
 
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, anyhow, ensure};
@@ -151,6 +152,23 @@ impl Lab {
     /// When it does not become ready.
     pub fn restart_operator(&mut self) -> Result<()> {
         Ok(block_in_place(|| self.stack.start_operator())?)
+    }
+
+    /// Lets the operator run as its ServiceAccount in `namespace` from its next start, and returns that kubeconfig.
+    ///
+    /// # Errors
+    /// Fails if the ServiceAccount does not exist.
+    pub async fn use_service_account(&mut self, namespace: &str) -> Result<PathBuf> {
+        let create = ["create", "token", "nico-operator", "--namespace", namespace];
+        let token = self.kubectl(&create).await?;
+        let view = ["config", "view", "--raw", "--minify", "--output=json"];
+        let mut kubeconfig: serde_json::Value = self.kubectl(&view).await?.parse()?;
+        kubeconfig["users"][0]["user"] = serde_json::json!({"token": token.trim()});
+        let path = self.stack.sandbox().directory().join("operator.kubeconfig");
+        std::fs::write(&path, kubeconfig.to_string())?;
+        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600))?;
+        self.stack.set_operator_kubeconfig(path.clone());
+        Ok(path)
     }
 
     /// `kubectl apply -f -`.

@@ -53,10 +53,7 @@ impl Management {
         lab.kubectl(&["wait", "--for=condition=Established", "crd", "--all"])
             .await?;
         route(&lab, find(&objects, "Service", "nico-admission")?, pod).await?;
-        let operator_kubeconfig = directory.join("operator.kubeconfig");
-        write_operator_kubeconfig(&lab, plane.kubeconfig(), &operator_kubeconfig).await?;
-        lab.stack
-            .set_operator_kubeconfig(operator_kubeconfig.clone());
+        let operator_kubeconfig = lab.use_service_account(NAMESPACE).await?;
         let management = Self {
             helm,
             operator_kubeconfig,
@@ -102,13 +99,4 @@ async fn route(lab: &Lab, service: &Value, pod: &Value) -> Result<()> {
         "endpoints": [{"addresses": [address], "conditions": {"ready": true}}], "ports": ports,
     });
     lab.apply(&format!("{endpoints}\n{slice}")).await.map(drop)
-}
-
-async fn write_operator_kubeconfig(lab: &Lab, administrator: &str, path: &Path) -> Result<()> {
-    let token = lab
-        .kubectl(&["create", "token", "nico-operator", "--namespace", NAMESPACE])
-        .await?;
-    let mut kubeconfig: Value = serde_saphyr::from_str(administrator)?;
-    kubeconfig["users"][0]["user"] = json!({"token": token.trim()});
-    Ok(std::fs::write(path, kubeconfig.to_string())?)
 }

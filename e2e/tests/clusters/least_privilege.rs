@@ -1,9 +1,6 @@
 //! The rights in `deploy/rbac.yaml` are enough for the operator, and none too many.
 
-use std::os::unix::fs::PermissionsExt;
-
 use anyhow::{Context, Result, ensure};
-use kube::config::Kubeconfig;
 use nico_e2e::{Lab, asked_for, rights_of, skipped};
 use nico_sandbox::FIVE_HOSTS;
 use tempfile::TempDir;
@@ -61,8 +58,7 @@ async fn the_operator_does_its_work_with_the_rights_that_it_is_given_and_needs_a
     let environment = [("NICO_NAMESPACE", NAMESPACE)];
     let mut lab = Lab::prepare(FIVE_HOSTS, &environment, &options).await?;
     lab.apply(RBAC).await?;
-    let kubeconfig = operator_kubeconfig(&lab).await?;
-    lab.stack.set_operator_kubeconfig(kubeconfig);
+    lab.use_service_account(NAMESPACE).await?;
     lab.restart_operator()?;
     lab.run(async |lab| {
         lab.create_machines().await?;
@@ -111,32 +107,4 @@ async fn the_operator_does_its_work_with_the_rights_that_it_is_given_and_needs_a
         );
     }
     Ok(())
-}
-
-/// A kubeconfig with a token of the operator's ServiceAccount.
-pub async fn operator_kubeconfig(lab: &Lab) -> Result<std::path::PathBuf> {
-    let create = ["create", "token", OPERATOR, "--namespace", NAMESPACE];
-    let token = lab.kubectl(&create).await?;
-    let mut kubeconfig = Kubeconfig::read_from(lab.stack.kubeconfig())?;
-    for user in &mut kubeconfig.auth_infos {
-        if let Some(user) = &mut user.auth_info {
-            user.client_certificate_data = None;
-            user.client_key_data = None;
-            user.token = Some(token.trim().to_owned().into());
-        }
-    }
-    let path = lab.stack.sandbox().directory().join("operator.kubeconfig");
-    // JSON is YAML too.
-    std::fs::write(&path, secret_json(&kubeconfig, token.trim())?)?;
-    std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600))?;
-    Ok(path)
-}
-
-/// The kubeconfig with the token in it, which is left out where secrets could be shown.
-fn secret_json(kubeconfig: &Kubeconfig, token: &str) -> Result<String> {
-    let mut document = serde_json::to_value(kubeconfig)?;
-    for user in document["users"].as_array_mut().into_iter().flatten() {
-        user["user"]["token"] = token.into();
-    }
-    Ok(document.to_string())
 }

@@ -18,7 +18,7 @@ use serde_json::json;
 use tokio::process::Command;
 use tokio::task::block_in_place;
 
-use crate::least_privilege::{NAMESPACE, RBAC, operator_kubeconfig};
+use crate::least_privilege::{NAMESPACE, RBAC};
 
 pub const RESTORE: [&str; 4] = ["etcd", "restore", "home", "--yes"];
 
@@ -82,8 +82,7 @@ impl Cluster<'_> {
         })?;
         let mut lab = Lab::on(stack).await?;
         lab.apply(RBAC).await?;
-        let kubeconfig = operator_kubeconfig(&lab).await?;
-        lab.stack.set_operator_kubeconfig(kubeconfig);
+        lab.use_service_account(NAMESPACE).await?;
         lab.restart_operator()?;
         lab.run(async |lab| {
             lab.create_key().await?;
