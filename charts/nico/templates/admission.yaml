@@ -26,7 +26,7 @@ webhooks:
         expression: >-
           ['gates', 'maintenance'].exists(field, object.?spec.?rollout[?field].hasValue() &&
           (oldObject == null || oldObject.?spec.?rollout[?field] != object.?spec.?rollout[?field]))
-      # A backup is restored while the operator is stopped. Only a cluster from a backup is created with NICO's finalizer.
+      # A backup is restored while the operator is stopped. A new cluster that has NICO's finalizer counts as restored.
       - name: is-not-a-restore
         expression: >-
           oldObject != null || !('nico.homystack.com/cluster' in object.metadata.?finalizers.orValue([]))

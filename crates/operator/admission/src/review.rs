@@ -1,6 +1,5 @@
 //! Answers an `AdmissionReview` for a KubernetesCluster.
 
-use nico_api::kubernetes_cluster::RolloutStrategy;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -37,10 +36,8 @@ impl Review {
     }
 }
 
-/// The API server has checked the schema before it calls the webhook.
 fn problems(cluster: &Value) -> Vec<String> {
-    let strategy = RolloutStrategy::deserialize(&cluster["spec"]["rollout"]);
-    let invalid = strategy.iter().flat_map(nico_gates::invalid_fields);
+    let invalid = nico_gates::invalid_rollout_fields(cluster).into_iter();
     invalid.map(|(_, problem)| problem).collect()
 }
 
@@ -50,7 +47,7 @@ mod tests {
 
     fn cluster(expression: &str, zone: &str) -> Value {
         let objects = json!({"apiVersion": "v1", "kind": "Pod", "expression": expression});
-        json!({"spec": {"rollout": {
+        json!({"kind": "KubernetesCluster", "spec": {"rollout": {
             "gates": [{"name": "pods", "objects": objects}],
             "maintenance": {"timeZone": zone, "windows": [{"start": "22:00", "end": "04:00"}]},
         }}})

@@ -17,7 +17,7 @@ use nico_api::kubernetes_cluster::Gate;
 use nico_cluster_plan::observed::GateResult;
 use nico_terminal::text::printable;
 
-pub use validation::invalid_fields;
+pub use validation::{invalid_fields, invalid_rollout_fields};
 
 /// Timeout for the requests of one gate.
 const TIMEOUT: Duration = Duration::from_secs(15);

@@ -4,8 +4,18 @@ use k8s_openapi::api::batch::v1::JobSpec;
 use nico_api::kubernetes_cluster::{Gate, GateJob, RolloutStrategy};
 use nico_cluster_plan::plan::window;
 use nico_terminal::text::printable;
+use serde_json::Value;
 
 use crate::objects::Query;
+
+/// Finds the errors in the gates and windows of a cluster. The API server finds those that keep `spec.rollout` from being parsed.
+pub fn invalid_rollout_fields(object: &Value) -> Vec<(String, String)> {
+    let strategy = serde_json::from_value::<RolloutStrategy>(object["spec"]["rollout"].clone());
+    match strategy {
+        Ok(strategy) if object["kind"] == "KubernetesCluster" => invalid_fields(&strategy),
+        _ => vec![],
+    }
+}
 
 /// Returns the path of each invalid field, and a description of its problem that starts with that path.
 pub fn invalid_fields(strategy: &RolloutStrategy) -> Vec<(String, String)> {

@@ -30,7 +30,8 @@ use crate::init;
 use crate::members::take_members;
 use crate::programs::{AUTHOR, git, nix};
 use crate::virtual_ip::ControlPlane;
-pub use names::{check_manifests, invalid_fields, invalid_rollout_fields};
+pub use names::{check_manifests, invalid_fields};
+pub use nico_gates::invalid_rollout_fields;
 pub use remote::{Source, check_remote};
 
 /// Checks the Git repository in `directory` for a cluster, and passes each result to `report` as soon as it is known.

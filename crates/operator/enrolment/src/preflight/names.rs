@@ -2,8 +2,8 @@
 
 use kube::api::DynamicObject;
 use kube::{Client, ResourceExt};
-use nico_api::kubernetes_cluster::RolloutStrategy;
 use nico_api::names::MachineName;
+use nico_gates::invalid_rollout_fields;
 use nico_ssh::PublicKey;
 use nico_terminal::text::printable;
 use serde_json::{Value, json};
@@ -105,17 +105,6 @@ pub fn invalid_fields(object: &Value) -> Vec<(String, String)> {
             "spec.flux.gitRepo",
         ))
         .collect()
-}
-
-/// Finds the errors in the gates and windows of a cluster. The API server finds those that keep `spec.rollout` from being parsed.
-pub fn invalid_rollout_fields(object: &Value) -> Vec<(String, String)> {
-    let strategy = serde_json::from_value::<RolloutStrategy>(object["spec"]["rollout"].clone());
-    match strategy {
-        Ok(strategy) if object["kind"] == "KubernetesCluster" => {
-            nico_gates::invalid_fields(&strategy)
-        }
-        _ => vec![],
-    }
 }
 
 /// Checks the host keys of a machine and of its jump hosts. A key is not quoted, because it may be a private one.
