@@ -1,15 +1,16 @@
 //! Checks the compatibility promise: everything that a release had still exists.
 //!
-//! `names.txt` lists the released commands, flags, environment variables, CRD fields with their enum
-//! values, reasons, and metrics with their labels. `items.rs` imports the released items at crate
-//! roots. Lines are only ever added: `NICO_RECORD_RELEASE=1` adds today's names when a release is made.
+//! `names.txt` has one line for each released name, which starts with the kind of the name. Lines are only ever added,
+//! by `scripts/record-release`.
 
-mod items;
+mod source;
 
 use std::collections::BTreeSet;
 use std::fs;
 
-use clap::Command;
+use clap::{Command, CommandFactory};
+use nico_api::kubernetes_cluster::Endpoint;
+use nico_cluster_plan::plan::topology::{self, MachineEntry, Topology};
 use serde_json::Value;
 
 const FILE: &str = concat!(
@@ -31,18 +32,37 @@ fn every_released_name_still_exists() {
 }
 
 fn current_names() -> BTreeSet<String> {
-    let mut names = BTreeSet::new();
-    let mut root = crate::command().disable_help_subcommand(true);
-    root.build();
-    add_command(&mut names, "nico", &root);
-    for (_, crd) in nico_api::crds::all() {
-        let schema = serde_json::to_value(&crd.spec.versions[0].schema).expect("a schema is JSON");
-        add_fields(&mut names, &crd.spec.names.kind, &schema["openAPIV3Schema"]);
+    let mut names = source::names();
+    for (name, root) in [
+        ("nico", crate::command()),
+        ("kaput-not", crate::Mesh::command()),
+    ] {
+        let mut root = root.disable_help_subcommand(true);
+        root.build();
+        add_command(&mut names, name, &root);
+    }
+    for (_, crd) in [nico_api::crds::all(), nico_api::crds::server_only()].concat() {
+        let (version, kind) = (&crd.spec.versions[0], &crd.spec.names.kind);
+        let short_names = crd.spec.names.short_names.iter().flatten();
+        for name in short_names.chain([&crd.spec.names.plural]) {
+            names.insert(format!(
+                "resource {}/{} {kind} {name}",
+                crd.spec.group, version.name
+            ));
+        }
+        let schema = serde_json::to_value(&version.schema).expect("a schema is JSON");
+        add_fields(&mut names, kind, &schema["openAPIV3Schema"], &schema, &[]);
+    }
+    for (file, text) in super::schemas::pages().unwrap() {
+        let schema = text.parse().unwrap();
+        let path = format!("nico {} ", file.trim_end_matches(".schema.json"));
+        add_fields(&mut names, &path, &schema, &schema, &[]);
     }
     for (kind, reason, _) in nico_api::reason::all() {
         names.insert(format!("reason {kind} {reason}"));
     }
     add_metrics(&mut names);
+    add_topology(&mut names);
     names
 }
 
@@ -55,6 +75,17 @@ fn add_command(names: &mut BTreeSet<String>, path: &str, command: &Command) {
         let short = argument.get_short().into_iter();
         let short = short.chain(argument.get_all_short_aliases().unwrap_or_default());
         names.extend(short.map(|letter| format!("flag {path} -{letter}")));
+        for value in argument.get_possible_values() {
+            let flag = argument
+                .get_long()
+                .map(|it| format!(" --{it}"))
+                .unwrap_or_default();
+            names.extend(
+                value
+                    .get_name_and_aliases()
+                    .map(|it| format!("value {path}{flag} {it}")),
+            );
+        }
         let variable = argument.get_env();
         names.extend(variable.map(|name| format!("variable {path} {}", name.display())));
     }
@@ -65,19 +96,55 @@ fn add_command(names: &mut BTreeSet<String>, path: &str, command: &Command) {
     }
 }
 
-fn add_fields(names: &mut BTreeSet<String>, path: &str, schema: &Value) {
-    let values = schema["enum"].as_array().into_iter().flatten();
-    let values = values.filter_map(Value::as_str);
+/// `root` has the definitions that `schema` refers to. `entered` lists those on the way here, because some are recursive.
+fn add_fields(
+    names: &mut BTreeSet<String>,
+    path: &str,
+    schema: &Value,
+    root: &Value,
+    entered: &[&str],
+) {
+    if let Some(reference) = schema["$ref"].as_str().filter(|it| !entered.contains(it)) {
+        let definition = root.pointer(&reference[1..]).unwrap();
+        add_fields(
+            names,
+            path,
+            definition,
+            root,
+            &[entered, &[reference]].concat(),
+        );
+    }
+    let list = |key| schema[key].as_array().into_iter().flatten();
+    let values = list("enum")
+        .chain([&schema["const"]])
+        .filter_map(Value::as_str);
     names.extend(values.map(|value| format!("value {path} {value}")));
     for (name, field) in schema["properties"].as_object().into_iter().flatten() {
         names.insert(format!("field {path}.{name}"));
-        add_fields(names, &format!("{path}.{name}"), field);
+        add_fields(names, &format!("{path}.{name}"), field, root, entered);
     }
-    for element in [&schema["items"], &schema["additionalProperties"]] {
-        if element.is_object() {
-            add_fields(names, path, element);
+    let variants = ["allOf", "anyOf", "oneOf"].into_iter().flat_map(list);
+    for part in variants.chain([&schema["items"], &schema["additionalProperties"]]) {
+        if part.is_object() {
+            add_fields(names, path, part, root, entered);
         }
     }
+}
+
+fn add_topology(names: &mut BTreeSet<String>) {
+    let endpoint = Endpoint {
+        host: String::new(),
+        port: 443,
+        virtual_ip: true,
+    };
+    let topology = Topology {
+        endpoint: Some(endpoint),
+        ..Topology::default()
+    };
+    let text = topology::with_join(&topology.to_nix(), &MachineEntry::default());
+    let words = Vec::from_iter(text.split_whitespace());
+    let attributes = words.windows(2).filter(|it| it[1] == "=");
+    names.extend(attributes.map(|it| format!("attribute cluster.nix {}", it[0])));
 }
 
 /// Reads the reference page, which other tests compare with the metrics that are served.
