@@ -23,6 +23,7 @@ jobs:
       - name: Download k3s
         run: .github/download-release k3s v1.36.3+k3s1 /opt/k3s
       - run: .ci/run
+      - run: scripts/test --long --cargo-profile ci --ignore-default-filter real_k3s::a_good_commit
         env:
           NICO_E2E_K3S: /opt/k3s/k3s
       - run: .ci/long

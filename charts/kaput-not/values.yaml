@@ -20,6 +20,7 @@ extraVolumeMounts: []
 fullnameOverride: ""
 
 image:
+  # No image is published yet. Set this to your own: see docs/getting-started/install.md.
   repository: ghcr.io/homystack/kaput-not
   # Defaults to the chart's appVersion.
   tag: ""

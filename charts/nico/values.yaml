@@ -1,4 +1,5 @@
 image:
+  # No image is published yet. Set this to your own: see docs/getting-started/install.md.
   repository: ghcr.io/homystack/nico
   # Defaults to the chart's appVersion.
   tag: ""

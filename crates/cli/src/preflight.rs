@@ -23,8 +23,8 @@ use crate::output::Screen;
 
 /// Validate a flake and its manifests before you push them.
 ///
-/// Checks that the manifests are valid, that the Git remote can be read with NICO's credentials, and that the NICO
-/// server has `nixos-anywhere` if it needs it. Uncommitted files and commits that are not pushed are warnings.
+/// Checks that the manifests are valid, and that the Git remote can be read with NICO's credentials.
+/// Uncommitted files and commits that are not pushed are warnings.
 ///
 /// If the cluster has a virtual IP, checks that it is in the subnet of the control plane nodes, and asks one of them
 /// whether another device has it.

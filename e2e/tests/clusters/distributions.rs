@@ -15,7 +15,7 @@ use nico_sandbox::distribution::Distribution::{self, K0s, K3s, Rke2};
 use nico_sandbox::distribution::{Release, set_version};
 use nico_sandbox::flake::SUBDIRECTORY;
 use nico_sandbox::stack::Stack;
-use nico_sandbox::{Sandbox, manifests, tools};
+use nico_sandbox::{Sandbox, manifests};
 use nico_testbed::poll;
 use serde_json::{Value, json};
 use tokio::task::block_in_place;
@@ -58,19 +58,19 @@ async fn simulated_rke2() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "run it with ./scripts/test --long"]
+#[ignore = "needs NICO_E2E_K0S and NICO_E2E_K0S_PREVIOUS"]
 async fn real_k0s() -> Result<()> {
     real(K0s).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "run it with ./scripts/test --long"]
+#[ignore = "needs NICO_E2E_K3S and NICO_E2E_K3S_PREVIOUS"]
 async fn real_k3s() -> Result<()> {
     real(K3s).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "run it with ./scripts/test --long"]
+#[ignore = "needs NICO_E2E_RKE2 and NICO_E2E_RKE2_PREVIOUS"]
 async fn real_rke2() -> Result<()> {
     real(Rke2).await
 }
@@ -81,7 +81,7 @@ async fn simulated(distribution: Distribution) -> Result<()> {
     }
     let scenario = Scenario {
         distribution,
-        upgrade: Some(distribution.version_with("1.33.1")),
+        upgrade: distribution.version_with("1.33.1"),
         patience: Duration::from_secs(180),
     };
     let install = |sandbox: &mut Sandbox| Ok(distribution.simulate(sandbox.repository())?);
@@ -90,22 +90,16 @@ async fn simulated(distribution: Distribution) -> Result<()> {
 
 async fn real(distribution: Distribution) -> Result<()> {
     let variable = format!("NICO_E2E_{}", distribution.name().to_uppercase());
-    let path = |variable: &str| std::env::var_os(variable).map(PathBuf::from);
-    let Some(binary) = path(&variable) else {
-        tools::skip_unpackaged(&format!("{variable} does not name a {distribution} binary"));
-        return Ok(());
+    let path = |variable: &str| {
+        let path = std::env::var_os(variable).map(PathBuf::from);
+        path.with_context(|| format!("{variable} is not set"))
     };
+    let (binary, previous) = (path(&variable)?, path(&format!("{variable}_PREVIOUS"))?);
     if skipped_without(&[PGREP]) {
         return Ok(());
     }
-    let previous = path(&format!("{variable}_PREVIOUS"));
-    let mut release = Release::detect(distribution, previous.as_ref().unwrap_or(&binary))?;
-    let upgrade = previous.map(|_| release.add_upgrade(&binary)).transpose()?;
-    if upgrade.is_none() {
-        say(&format!(
-            "SKIPPED the upgrade: {variable}_PREVIOUS is not set"
-        ));
-    }
+    let mut release = Release::detect(distribution, &previous)?;
+    let upgrade = release.add_upgrade(&binary)?;
     let scenario = Scenario {
         distribution,
         upgrade,
@@ -122,7 +116,7 @@ async fn real(distribution: Distribution) -> Result<()> {
 struct Scenario {
     distribution: Distribution,
     /// The version to upgrade to.
-    upgrade: Option<String>,
+    upgrade: String,
     /// How long each step may take.
     patience: Duration,
 }
@@ -153,20 +147,16 @@ impl Scenario {
         self.kubectl(lab, "cp-01", "create namespace from-the-start")?;
         done("formed");
 
-        if let Some(version) = &self.upgrade {
-            set_version(lab.stack.sandbox().repository(), version)?;
-            let commit = lab.push("home", "Upgrade").await?;
-            self.settles(lab, FIRST, Some(&commit)).await?;
-            done("upgraded");
-        }
+        set_version(lab.stack.sandbox().repository(), &self.upgrade)?;
+        let commit = lab.push("home", "Upgrade").await?;
+        self.settles(lab, FIRST, Some(&commit)).await?;
+        done("upgraded");
 
         // The worker and the other control planes have joined through cp-01.
         apply_cluster(lab, REPLACED).await?;
         self.settles(lab, REPLACED, None).await?;
         self.kubectl(lab, "cp-04", "get namespace from-the-start")?;
-        if let Some(version) = &self.upgrade {
-            self.check_version(lab, version)?;
-        }
+        self.check_version(lab, &self.upgrade)?;
         self.check_worker_heartbeat(lab).await?;
         done("replaced cp-01");
 

@@ -2,17 +2,14 @@
 
 use std::process::Command;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use nico_e2e::{nico_binary, say, skipped};
-use nico_sandbox::tools;
 
 /// The demo checks each of its claims on the workload cluster, and fails if one is not true.
 #[test]
+#[ignore = "needs NICO_E2E_K3S"]
 fn a_good_commit_rolls_out_and_a_bad_one_is_contained() -> Result<()> {
-    let Some(k3s) = std::env::var_os("NICO_E2E_K3S") else {
-        tools::skip_unpackaged("NICO_E2E_K3S does not name a k3s binary");
-        return Ok(());
-    };
+    let k3s = std::env::var_os("NICO_E2E_K3S").context("NICO_E2E_K3S is not set")?;
     if skipped() {
         return Ok(());
     }

@@ -50,11 +50,7 @@ fn install(lab: &Lab, helm: &Helm) -> Result<()> {
          extraVolumeMounts[0].name=git,extraVolumeMounts[0].mountPath=/srv/git,crds.install=false",
         repository.display()
     );
-    helm.run(&format!(
-        "{} --set '{values}'",
-        printed.replace("oci://ghcr.io/homystack/", "")
-    ))
-    .map(drop)
+    helm.run(&format!("{printed} --set '{values}'")).map(drop)
 }
 
 #[tokio::test(flavor = "multi_thread")]

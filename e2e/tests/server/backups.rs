@@ -178,9 +178,10 @@ async fn a_machine_that_was_installed_after_the_backup_keeps_its_disk() -> Resul
         return Ok(());
     }
     let mut laptop = Laptop::with_hosts(&[("m", 11)])?;
-    laptop
-        .environment
-        .push(("NIO_RETRY_MAX_DELAY", "5s".to_owned()));
+    laptop.environment.extend([
+        ("NIO_RETRY_MAX_DELAY", "5s".to_owned()),
+        ("NIO_INSTALLER_PACKAGE", "path:/nonexistent".to_owned()),
+    ]);
     let sandbox = laptop.sandbox()?;
     let (server, _) = laptop.serve().await?;
     crate::first_cluster::add_machines(&laptop)?;

@@ -42,7 +42,7 @@ fn plaintext(laptop: &Laptop) -> Result<String> {
 fn lacks_age() -> bool {
     let is_missing = tools::find("age").is_none();
     if is_missing {
-        tools::skip_unpackaged("there is no age on the PATH");
+        tools::skip("there is no age on the PATH");
     }
     is_missing
 }

@@ -306,7 +306,7 @@ async fn an_installer_blinks_gets_a_name_and_a_new_host_key_and_its_stick_is_not
         .directory()
         .join("workstation/bin/nixos-anywhere");
     if nico_sandbox::tools::find("nixos-anywhere").is_none() {
-        laptop.expect("preflight clusters", 3, "nixos-anywhere is not in the PATH")?;
+        laptop.expect("preflight clusters", 0, "nixos-anywhere through Nix")?;
     }
     // The server finds it without a restart.
     std::os::unix::fs::symlink("/bin/false", installer)?;

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use nico_sandbox::registry::TestChart;
-use nico_sandbox::tools::skip_unpackaged;
+use nico_sandbox::tools::skip;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -130,7 +130,7 @@ impl Home {
     fn has_program(program: &str) -> bool {
         let is_there = Command::new(program).arg("--help").output().is_ok();
         if !is_there {
-            skip_unpackaged(&format!("{program} is not there"));
+            skip(&format!("{program} is not there"));
         }
         is_there
     }

@@ -5,7 +5,6 @@ mod secrets;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
 use std::process::{Command, Output};
 
 use nico_sandbox::registry::{Fault, Options, Registry, TestChart};
@@ -378,10 +377,9 @@ async fn a_pin_is_judged_by_the_version_that_flux_would_take() {
 
 #[test]
 fn every_release_of_a_real_repository_has_its_pin() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/gitops/anton-2025-06");
-    if !root.is_dir() {
-        return tools::skip_unpackaged("there is no ../shared/gitops");
-    }
+    let Some(root) = tools::shared_or_skip("gitops/anton-2025-06") else {
+        return;
+    };
     let site = Site::new();
     let mut command = site.command("--offline . --output json --root");
     command.arg(root);

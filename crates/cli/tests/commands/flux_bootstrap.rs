@@ -42,7 +42,7 @@ impl Bed {
     /// None without `helm`.
     async fn start() -> Option<Self> {
         if Command::new("helm").arg("version").output().is_err() {
-            tools::skip_unpackaged("there is no helm on the PATH");
+            tools::skip("there is no helm on the PATH");
             return None;
         }
         let plane = ControlPlane::start().await.unwrap();
@@ -390,7 +390,7 @@ fn git(folder: &Path, arguments: &str) {
 async fn a_kubernetes_cluster_gets_flux_from_its_spec_and_the_command_line() {
     let missing = flux::missing_programs();
     if !missing.is_empty() {
-        return tools::skip_unpackaged(&format!("not on the PATH: {}", missing.join(", ")));
+        return tools::skip(&format!("not on the PATH: {}", missing.join(", ")));
     }
     let Some(bed) = Bed::start().await else {
         return;

@@ -27,9 +27,10 @@ fn tasks_and_scripts(markdown: &str) -> BTreeSet<String> {
 /// Uses the guide of wcygan/anton, a real repository created from the template.
 #[test]
 fn every_task_and_script_of_a_real_repository_has_an_equivalent() {
-    let Ok(guide) = fs::read_to_string(format!("{ROOT}/../shared/brief/anton-guide.md")) else {
-        return tools::skip_unpackaged("there is no ../shared with the guide of wcygan/anton");
+    let Some(guide) = tools::shared_or_skip("brief/anton-guide.md") else {
+        return;
     };
+    let guide = fs::read_to_string(guide).unwrap();
     let mut covered = BTreeSet::new();
     for row in read(PAGE).lines().filter_map(|it| it.strip_prefix("| ")) {
         let (before, after) = row.rsplit_once(" | ").unwrap_or_default();

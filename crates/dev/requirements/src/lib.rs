@@ -1,36 +1,54 @@
 //! Finds the binaries that a test needs, and skips the test without them.
+//!
+//! Rust's test runners count a test that returns early as passed. A test can therefore be skipped only under
+//! `scripts/run-tests`, which corrects the count. Anywhere else it fails.
 
 use std::env;
 use std::fs::File;
 use std::io::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-/// Says that a test is skipped, and why.
+/// Reports the running test as skipped, with the reason.
 ///
 /// # Panics
-/// When `NICO_REQUIRE_ALL=1` forbids to skip.
+/// When `NICO_REQUIRE_ALL=1` forbids to skip, or no script counts the skipped tests.
 pub fn skip(why: &str) {
     let required = env::var_os("NICO_REQUIRE_ALL").is_some_and(|value| value == "1");
     assert!(!required, "NICO_REQUIRE_ALL=1, but: {why}");
     skip_unpackaged(why);
 }
 
-/// Says that a test is skipped, and why, also when nothing else may be: what it needs cannot be installed from
-/// Debian's packages.
+/// Like [`skip`], but also with `NICO_REQUIRE_ALL=1`. Only for what `scripts/test` cannot install.
 ///
 /// # Panics
-/// When `NICO_SKIPPED` names a file that the reason cannot be appended to. `scripts/check` reports that file.
-#[expect(
-    clippy::print_stderr,
-    reason = "where test runners look for what a test says"
-)]
+/// When no script counts the skipped tests.
 pub fn skip_unpackaged(why: &str) {
-    eprintln!("SKIPPED, nothing was tested: {why}");
-    if let Some(path) = env::var_os("NICO_SKIPPED") {
-        let file = File::options().append(true).open(path);
-        let written = file.and_then(|mut file| file.write_all(format!("{why}\n").as_bytes()));
-        written.expect("NICO_SKIPPED names a writable file");
+    let Some(path) = env::var_os("NICO_SKIPPED") else {
+        panic!(
+            "this test cannot run: {why}; ./scripts/test installs what it can, and lists what it skips"
+        );
+    };
+    let test = env::var("NEXTEST_TEST_NAME")
+        .unwrap_or_else(|_| std::thread::current().name().unwrap_or("?").to_owned());
+    let line = format!("{test}\t{}\n", why.replace('\n', " "));
+    let file = File::options().append(true).open(path);
+    let written = file.and_then(|mut file| file.write_all(line.as_bytes()));
+    written.expect("NICO_SKIPPED names a writable file");
+}
+
+/// Finds third-party test data in `../shared`, beside the repository. Without it, reports the test as skipped.
+///
+/// # Panics
+/// As [`skip_unpackaged`].
+pub fn shared_or_skip(path: &str) -> Option<PathBuf> {
+    let found = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../../../../shared")
+        .join(path);
+    if !found.exists() {
+        skip_unpackaged(&format!("needs ../shared/{path}"));
+        return None;
     }
+    Some(found)
 }
 
 /// The directories of the `PATH`. Users other than root often have no `/usr/sbin` in theirs.

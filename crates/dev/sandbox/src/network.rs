@@ -15,6 +15,10 @@ use std::time::Duration;
 use crate::command::{CommandError, run, run_with_input};
 use crate::state::{self, StateError};
 
+/// How long an SSH server may take to answer one connection. Each attempt starts over, so with a short timeout, none
+/// would succeed on a busy machine.
+const SSH_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// The name of the bridge, which is also the interface of the tutorial's workstation.
 pub const BRIDGE: &str = "eth0";
 
@@ -155,16 +159,16 @@ impl Network {
                 "exec",
                 &namespace,
                 "ssh-keyscan",
-                "-T1",
+                &format!("-T{}", SSH_TIMEOUT.as_secs()),
                 "-ted25519",
                 &address,
             ];
             return run("ip", &scan).is_ok_and(|keys| !keys.is_empty());
         }
-        let second = Duration::from_secs(1);
         let banner = || {
-            let mut stream = TcpStream::connect_timeout(&(address, 22).into(), second)?;
-            stream.set_read_timeout(Some(second))?;
+            let mut stream =
+                TcpStream::connect_timeout(&(address, 22).into(), Duration::from_secs(1))?;
+            stream.set_read_timeout(Some(SSH_TIMEOUT))?;
             let mut start = [0; 4];
             stream.read_exact(&mut start)?;
             Ok::<_, std::io::Error>(start)

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 pub(crate) use nico_requirements::directories;
-pub use nico_requirements::{find, skip, skip_unpackaged};
+pub use nico_requirements::{find, shared_or_skip, skip, skip_unpackaged};
 
 /// Programs and the Debian packages that have them.
 const PROGRAMS: &[(&str, &str)] = &[

@@ -119,7 +119,7 @@ reasons! {
         ActivationFailed = "The system could not be activated.",
         Unbootable = "The new system could not find its root file system or install its boot loader on this host, so it is not activated.",
         WrongRole = "The system of an adopted cluster's worker would start a control plane, so it is not activated.",
-        InstallerMissing = "nixos-anywhere is not installed where the operator runs.",
+        InstallerMissing = "nixos-anywhere is not installed where the operator runs, and Nix cannot provide it.",
         InstallRefused = "The machine does not meet the requirements for a full install.",
         DiskLayoutInvalid = "The flake output has no disko disk layout, or the layout cannot be evaluated or built. No disk was touched.",
         InstallFailed = "The full install failed; the disk may have been erased.",

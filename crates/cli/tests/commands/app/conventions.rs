@@ -1,9 +1,7 @@
 //! The form and the places of the files, as the other apps have them.
 
-use std::path::Path;
-
 use nico_sandbox::registry::TestChart;
-use nico_sandbox::tools::skip_unpackaged;
+use nico_sandbox::tools::shared_or_skip;
 
 use super::{ANCHORS, EMPTY, HTTP, Home, OCI, PATCHES, PLAIN, files, has, lacks};
 
@@ -230,11 +228,9 @@ fn the_first_app_is_an_example_for_the_second() {
 
 #[test]
 fn the_reference_repository_gets_apps_in_its_own_style() {
-    let reference =
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/gitops/anton-2025-06");
-    if !reference.is_dir() {
-        return skip_unpackaged("../shared/gitops is not there");
-    }
+    let Some(reference) = shared_or_skip("gitops/anton-2025-06") else {
+        return;
+    };
     let home = Home::new("");
     for (path, bytes) in files(&reference) {
         if let Some(bytes) = bytes {

@@ -11,7 +11,7 @@ use super::{Site, VALUES, answer, chart, findings};
 pub(super) fn has_helm() -> bool {
     let is_there = Command::new("helm").arg("version").output().is_ok();
     if !is_there {
-        tools::skip_unpackaged("there is no helm on the PATH");
+        tools::skip("there is no helm on the PATH");
     }
     is_there
 }

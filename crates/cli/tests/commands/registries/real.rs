@@ -21,7 +21,7 @@ impl Helm {
     async fn find() -> Option<Self> {
         let helm = Self(TempDir::new().expect("a folder is made"));
         if helm.command("version").output().await.is_err() {
-            tools::skip_unpackaged("there is no helm on the PATH");
+            tools::skip("there is no helm on the PATH");
             return None;
         }
         Some(helm)

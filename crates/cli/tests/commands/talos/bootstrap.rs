@@ -39,7 +39,7 @@ async fn declared(control_planes: usize, workers: usize) -> Lab {
 async fn flux_for(kubeconfig: &str, options: flux::Options) -> Option<Flux> {
     let missing = flux::missing_programs();
     if !missing.is_empty() {
-        tools::skip_unpackaged(&format!("not on the PATH: {}", missing.join(", ")));
+        tools::skip(&format!("not on the PATH: {}", missing.join(", ")));
         return None;
     }
     Some(Flux::start(kubeconfig, options).await.unwrap())
@@ -192,7 +192,7 @@ async fn a_kill_within_the_calls_to_talos_makes_no_second_cluster() {
             String::from_utf8_lossy(&output.stdout).contains("cp-3"),
             "{output:?}"
         ),
-        Err(_) => tools::skip_unpackaged("there is no talosctl on the PATH"),
+        Err(_) => tools::skip("there is no talosctl on the PATH"),
     }
 }
 

@@ -6,6 +6,7 @@
 //! Killing one process ends everything that runs on it.
 
 mod files;
+mod progress;
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -13,10 +14,11 @@ use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use russh::keys::PrivateKey;
 
+use self::progress::{BOOT_TIMEOUT, Progress};
 use crate::command::{self, CommandError, MARK, wait_for};
 use crate::containers::Preparation;
 use crate::control_group;
@@ -24,9 +26,6 @@ use crate::network::{Network, NetworkError};
 use crate::state::{self, StateError, file_error};
 
 const BOOT: &str = include_str!("boot.sh");
-
-/// How long a host may take from power on to the banner of its SSH server.
-const BOOT_DEADLINE: Duration = Duration::from_secs(45);
 
 /// Why a host does not do what it should.
 #[derive(Debug, thiserror::Error)]
@@ -188,7 +187,7 @@ impl Host {
     /// profile holds, as a real host does. Does nothing when it is on.
     ///
     /// # Errors
-    /// When it does not answer in time.
+    /// When it stops making progress before it answers.
     pub fn power_on(&mut self) -> Result<(), HostError> {
         if self.is_on() {
             return Ok(());
@@ -236,8 +235,16 @@ impl Host {
             source,
         })?;
         self.power = Some(child);
-        let up = wait_for(BOOT_DEADLINE, || {
-            if !self.is_on() {
+        self.wait_for_ssh()
+    }
+
+    fn wait_for_ssh(&mut self) -> Result<(), HostError> {
+        let (started, mut progress) = (Instant::now(), Progress::default());
+        let up = wait_for(BOOT_TIMEOUT, || {
+            let processes = self.processes().unwrap_or_default();
+            if !self.is_on()
+                || progress.has_stalled(started.elapsed(), processes, progress::is_working)
+            {
                 return Some(false);
             }
             self.network.answers_as_ssh(self.number).then_some(true)
@@ -245,7 +252,7 @@ impl Host {
         if up != Some(true) {
             return Err(HostError::NotBooted {
                 host: self.options.name.clone(),
-                seconds: BOOT_DEADLINE.as_secs(),
+                seconds: started.elapsed().as_secs(),
                 console: self.console(),
             });
         }

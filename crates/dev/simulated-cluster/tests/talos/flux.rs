@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use nico_apiserver::Server;
-use nico_requirements::skip_unpackaged;
+use nico_requirements::skip;
 use nico_simulated_cluster::flux::{Flux, Options, missing_programs};
 use serde_json::Value;
 
@@ -158,7 +158,7 @@ fn write_repository(folder: &Path, recipient: &str, mirror: &str) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn flux_refuses_what_the_real_one_does_and_adopts_a_release() {
     if !missing_programs().is_empty() {
-        return skip_unpackaged(&format!("not installed: {:?}", missing_programs()));
+        return skip(&format!("not installed: {:?}", missing_programs()));
     }
     let server = Server::builder().start().await.unwrap();
     let client = connect(server.kubeconfig()).await;

@@ -3,7 +3,7 @@
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 
-use nico_requirements::skip_unpackaged;
+use nico_requirements::skip;
 use nico_simulated_cluster::talos::{Cluster, Options, PLAIN_SCHEMATIC, Point};
 use nico_talos_api::Dialled;
 
@@ -12,7 +12,7 @@ use crate::{dial, installer, start};
 fn is_missing() -> bool {
     let missing = Command::new("talosctl").arg("help").output().is_err();
     if missing {
-        skip_unpackaged("talosctl is not installed");
+        skip("talosctl is not installed");
     }
     missing
 }

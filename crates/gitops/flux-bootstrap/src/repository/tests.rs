@@ -321,11 +321,10 @@ fn whatever_is_not_understood_is_an_error_with_its_line() {
 
 #[test]
 fn a_real_repository_gives_the_order_and_the_values_of_helmfile() {
-    let root =
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../shared/gitops/anton-2025-06");
-    let Ok(repository) = nico_gitops::disk::load(&root) else {
-        return nico_requirements::skip_unpackaged("there is no ../shared/gitops");
+    let Some(root) = nico_requirements::shared_or_skip("gitops/anton-2025-06") else {
+        return;
     };
+    let repository = nico_gitops::disk::load(&root).unwrap();
     // Its key is not published.
     let paths = helmfile::paths(&repository);
     let files = Decrypted {

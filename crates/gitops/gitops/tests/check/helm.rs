@@ -16,7 +16,7 @@ use tempfile::TempDir;
 fn has_helm() -> bool {
     let is_there = Command::new("helm").arg("version").output().is_ok();
     if !is_there {
-        nico_requirements::skip_unpackaged("there is no helm on the PATH");
+        nico_requirements::skip("there is no helm on the PATH");
     }
     is_there
 }

@@ -1,20 +1,16 @@
 //! The numbers of the script `check-flux-config`, on the repository that it was written for.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use nico_gitops::graph::Clusters;
 use nico_gitops::presets::{self, Intervals, Preset};
 use nico_gitops::{Severity, disk};
-use nico_requirements::skip_unpackaged;
 
 #[test]
 fn the_preset_has_the_numbers_of_the_script() {
-    let root =
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../shared/gitops/anton-2025-06");
-    if !root.is_dir() {
-        return skip_unpackaged("../shared/gitops, a repository of somebody else, is not there");
-    }
+    let Some(root) = nico_requirements::shared_or_skip("gitops/anton-2025-06") else {
+        return;
+    };
     let repository = disk::load(&root).unwrap();
     let clusters = Clusters::of(&repository);
     let findings = Preset::CheckFluxConfig.findings(&repository, &clusters);

@@ -1,12 +1,10 @@
 //! Expected findings in a real repository, and no others.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 
 use nico_gitops::check::Check;
 use nico_gitops::graph::Clusters;
 use nico_gitops::{Finding, Repository, disk, rules};
-use nico_requirements::skip_unpackaged;
 
 /// `file:line object`, for each finding of the rule.
 fn places(repository: &Repository, findings: &[Finding], rule: &str) -> Vec<String> {
@@ -73,11 +71,9 @@ const COUNTS: [(&str, usize); 16] = [
 
 #[test]
 fn a_real_repository_has_these_mistakes_and_no_others() {
-    let root =
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../shared/gitops/anton-2025-06");
-    if !root.is_dir() {
-        return skip_unpackaged("../shared/gitops, a repository of somebody else, is not there");
-    }
+    let Some(root) = nico_requirements::shared_or_skip("gitops/anton-2025-06") else {
+        return;
+    };
     let repository = disk::load(&root).unwrap();
     let clusters = Clusters::of(&repository);
     assert_eq!(clusters.len(), 1);

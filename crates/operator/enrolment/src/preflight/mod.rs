@@ -103,8 +103,10 @@ pub async fn check(
     let mode = cluster.spec.install_mode;
     let is_installed = |it: &&Machine| systems::installation(mode, it) == Installation::Full;
     let installed = Vec::from_iter(members.iter().filter(is_installed).map(Machine::name_any));
-    if !installed.is_empty() {
-        report(installer(server.has_installer, &installed));
+    if let Some(has_installer) = server.has_installer
+        && !installed.is_empty()
+    {
+        report(installer(has_installer, &installed));
     }
     let clone = tempfile::tempdir().map_err(Error::file(&std::env::temp_dir()))?;
     let flake = prepare(directory, clone.path(), cluster, &planes).await?;
@@ -168,19 +170,15 @@ fn apply_machines(machines: &mut Vec<Machine>, manifests: &[DynamicObject], name
     }
 }
 
-/// Checks that the operator can install NixOS on `machines`. Only the NICO server tells whether it can.
-fn installer(has_installer: Option<bool>, machines: &[String]) -> Finding {
-    let machines = machines.join(", ");
-    match has_installer {
-        Some(true) => Finding::Passed("the NICO server has nixos-anywhere".to_owned()),
-        Some(false) => Finding::Failed(format!(
-            "cannot install NixOS on {machines}: nixos-anywhere is not in the PATH of the NICO server; install it \
-             there, for example with `nix profile install nixpkgs#nixos-anywhere`"
-        )),
-        None => Finding::Warning(format!(
-            "cannot check whether the operator has nixos-anywhere in its PATH, which it needs for {machines}"
-        )),
-    }
+/// Says where the NICO server gets the binary that installs NixOS on `machines`.
+fn installer(has_installer: bool, machines: &[String]) -> Finding {
+    Finding::Passed(match has_installer {
+        true => "the NICO server has nixos-anywhere".to_owned(),
+        false => format!(
+            "the NICO server will get nixos-anywhere through Nix before it installs {}",
+            machines.join(", ")
+        ),
+    })
 }
 
 /// Clones the repository and commits the files that the operator adds. Returns the directory of the flake.

@@ -40,6 +40,8 @@ pub struct Settings {
     pub garbage_collection: nix::GarbageCollection,
     /// The binary that performs full installations. A bare name is looked up in `PATH`.
     pub installer: PathBuf,
+    /// The flake output that provides `nixos-anywhere` if that binary is missing (`NIO_INSTALLER_PACKAGE`).
+    pub installer_package: String,
     /// Whether hosts download store paths from their own substituters when possible.
     pub substitute_on_destination: bool,
 }
@@ -72,10 +74,15 @@ impl Default for Settings {
             installations: 4,
             garbage_collection: nix::GarbageCollection::default(),
             installer: PathBuf::from("nixos-anywhere"),
+            installer_package: INSTALLER_PACKAGE.to_owned(),
             substitute_on_destination: true,
         }
     }
 }
+
+/// The `nixos-anywhere` that NICO's own Nix package includes. It is pinned, because it gets root access to hosts.
+const INSTALLER_PACKAGE: &str =
+    "github:NixOS/nixpkgs/cf9d2fb3e50fa1cd5114c47505ea9177f7ff5f49#nixos-anywhere";
 
 /// Upper limit for the evaluation timeout, regardless of the apply timeout.
 const MAX_EVALUATION_TIMEOUT: Duration = Duration::from_secs(1200);
@@ -107,6 +114,7 @@ impl Settings {
             build_timeout: self.apply_timeout,
             copy_timeout: self.apply_timeout,
             installer: self.installer.clone(),
+            installer_package: self.installer_package.clone(),
             install_timeout: self.apply_timeout,
             substitute_on_destination: self.substitute_on_destination,
         }

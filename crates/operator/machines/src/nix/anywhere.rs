@@ -11,6 +11,7 @@
 //! When a login fails, `nixos-anywhere` usually retries forever, so it is killed after several
 //! failures. The temporary key pair that it generates stays in the attempt's workspace.
 
+mod binary;
 pub mod layout;
 
 use std::ffi::OsString;
@@ -24,7 +25,6 @@ use std::time::Instant;
 use nico_api::names::StorePath;
 use nico_process::Redactor;
 use nico_ssh::{Agent, Bridge, Proof, PublicKey, Target, quote};
-use tokio::process::Command;
 use tokio::sync::Semaphore;
 
 use self::layout::Layout;
@@ -79,34 +79,9 @@ pub struct Host<'a> {
 }
 
 impl Nix {
-    /// Returns the path of `nixos-anywhere`.
-    ///
-    /// # Errors
-    /// [`NixError::InstallerMissing`].
-    pub fn installer(&self) -> Result<PathBuf, NixError> {
-        let name = &self.settings.installer;
-        nico_process::find(name).ok_or_else(|| NixError::InstallerMissing {
-            binary: name.display().to_string(),
-        })
-    }
-
     /// Returns the semaphore that limits concurrent installations.
     pub fn installation_slots(&self) -> Arc<Semaphore> {
         Arc::clone(&self.installations)
-    }
-
-    /// Returns a command that runs `nixos-anywhere`, which requires its store paths to exist in the
-    /// file system. If the operator's store has another root directory, `nix shell` mounts the store
-    /// at `/nix/store` for this command.
-    fn installer_command(&self, payload: &Payload<'_>, home: &Path) -> Result<Command, NixError> {
-        let (installer, system) = (self.installer()?, payload.system);
-        if !payload.is_built || Path::new(system.as_str()).exists() {
-            return Ok(nico_process::command(installer, home));
-        }
-        let mut command = nico_process::command("nix", home);
-        command.args(["--extra-experimental-features", "nix-command", "shell"]);
-        command.args([system.as_str(), "--command"]).arg(installer);
-        Ok(command)
     }
 
     /// Erases the disk of `host` and installs a system. Returns when the host reboots into the new
@@ -129,7 +104,7 @@ impl Nix {
         // Keep temporary files in the workspace, so that they are removed even if the installer is
         // killed. Nix still uses the operator's configuration and caches.
         let (home, temporary) = private_directories(host).await?;
-        let mut command = self.installer_command(payload, &home)?;
+        let mut command = self.installer_command(payload, &home).await?;
         command.env("TMPDIR", temporary);
         command.env("XDG_CONFIG_HOME", self.settings.home.join(".config"));
         command.env("XDG_CACHE_HOME", self.settings.home.join(".cache"));

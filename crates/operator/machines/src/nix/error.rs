@@ -139,12 +139,19 @@ pub enum NixError {
         /// The underlying error.
         source: ProgramError,
     },
-    /// A binary that a full installation needs is missing.
+    /// `nixos-anywhere` is not installed, and its package cannot be downloaded, built or run.
     #[error(
-        "spec.fullInstall needs {binary}, which is not in the operator's PATH; use an image \
-         that includes it, install it on the operator's machine (`nix profile install \
-         nixpkgs#nixos-anywhere`), or install NixOS manually and set spec.fullInstall to false"
+        "spec.fullInstall needs nixos-anywhere, and Nix cannot provide {package}; add nixos-anywhere to the \
+         operator's PATH, or set NIO_INSTALLER_PACKAGE: {source}"
     )]
+    InstallerUnavailable {
+        /// The flake output.
+        package: String,
+        /// The underlying error.
+        source: ProgramError,
+    },
+    /// A binary that a full installation needs is missing.
+    #[error("spec.fullInstall needs {binary}; add it to the operator's PATH")]
     InstallerMissing {
         /// The name of the binary.
         binary: String,
@@ -177,6 +184,7 @@ impl NixError {
             | Self::Session { .. }
             | Self::Storage { .. }
             | Self::InstallerMissing { .. }
+            | Self::InstallerUnavailable { .. }
             | Self::InputAccess(_)
             | Self::Agent(_)
             | Self::Bridge(_) => None,
@@ -236,7 +244,9 @@ impl NixError {
             }
             Self::OperatorDiskFull { .. } => ConfigurationReason::OperatorDiskFull,
             Self::Install { .. } => ConfigurationReason::InstallFailed,
-            Self::InstallerMissing { .. } => ConfigurationReason::InstallerMissing,
+            Self::InstallerMissing { .. } | Self::InstallerUnavailable { .. } => {
+                ConfigurationReason::InstallerMissing
+            }
             Self::UnexpectedOutput { .. } | Self::Storage { .. } => {
                 ConfigurationReason::InternalError
             }
@@ -267,7 +277,9 @@ impl Categorized for NixError {
             Self::InputAccess(error) => error.category(),
             Self::Agent(error) => error.category(),
             Self::Bridge(error) => error.category(),
-            Self::InstallerMissing { .. } | Self::OperatorDiskFull { .. } => Category::Waiting,
+            Self::InstallerMissing { .. }
+            | Self::InstallerUnavailable { .. }
+            | Self::OperatorDiskFull { .. } => Category::Waiting,
             Self::UnexpectedOutput { .. } => Category::Bug,
             Self::EvaluationKilled { .. }
             | Self::Session { .. }

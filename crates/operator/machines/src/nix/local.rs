@@ -10,7 +10,7 @@ use nico_api::names::StorePath;
 use nico_evaluation::{Environment, Evaluator, Limits, Writing};
 use nico_process::{ProgramError, Redactor};
 use tokio::process::Command;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{OnceCell, Semaphore, watch};
 
 use super::build_log::BuildLog;
 use super::error::NixError;
@@ -48,6 +48,8 @@ pub struct Settings {
     pub copy_timeout: Duration,
     /// The binary that performs full installations. A bare name is looked up in `PATH`.
     pub installer: PathBuf,
+    /// The flake output that provides `nixos-anywhere` if that binary is missing.
+    pub installer_package: String,
     /// Timeout for a full installation.
     pub install_timeout: Duration,
     /// Whether hosts download store paths from their own substituters when possible.
@@ -63,6 +65,8 @@ pub struct Nix {
     pub(super) installations: Arc<Semaphore>,
     pub(super) evaluator: Arc<Evaluator>,
     pub(super) store: Arc<Store>,
+    /// The store path of the package with `nixos-anywhere`, once Nix has got it.
+    pub(super) installer_package: Arc<OnceCell<PathBuf>>,
     builds: Arc<Semaphore>,
 }
 
@@ -85,6 +89,7 @@ impl Nix {
             installations: permits(settings.installations),
             evaluator: Arc::new(evaluator),
             store,
+            installer_package: Arc::default(),
             builds: permits(settings.builds),
             settings: Arc::new(settings),
             metrics,

@@ -79,6 +79,7 @@ pub(crate) fn nix_in(directory: &Path, registry: &mut Registry) -> Nix {
         build_timeout: Duration::from_secs(120),
         copy_timeout: Duration::from_secs(120),
         installer: PathBuf::from("nixos-anywhere"),
+        installer_package: String::new(),
         install_timeout: Duration::from_secs(120),
         substitute_on_destination: false,
     };
@@ -421,4 +422,14 @@ async fn a_killed_evaluation_is_transient_and_mentions_the_memory_limit() {
     let message = error.to_string();
     assert!(message.contains("400 MiB"), "{message}");
     assert!(message.contains("NIO_EVAL_MEMORY"), "{message}");
+}
+
+#[test]
+fn the_default_installer_comes_from_the_nixpkgs_of_the_lock_file() {
+    let lock: serde_json::Value = include_str!("../../../../../flake.lock").parse().unwrap();
+    let revision = lock["nodes"]["nixpkgs"]["locked"]["rev"].as_str().unwrap();
+    assert_eq!(
+        crate::configuration::Settings::default().installer_package,
+        format!("github:NixOS/nixpkgs/{revision}#nixos-anywhere")
+    );
 }

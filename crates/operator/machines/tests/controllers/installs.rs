@@ -20,6 +20,18 @@ use crate::support::{self, Cluster, Operator, eventually, message};
 
 const FAKE_INSTALLER: &str = include_str!("support/nixos-anywhere.sh");
 
+/// A flake that packages the file `script` as `nixos-anywhere`.
+const INSTALLER_FLAKE: &str = r#"{
+  outputs = { self }: {
+    installer = derivation {
+      name = "nixos-anywhere";
+      system = "x86_64-linux";
+      builder = "/bin/sh";
+      args = [ "-c" "/usr/bin/install -D ${./script} $out/bin/nixos-anywhere" ];
+    };
+  };
+}"#;
+
 /// A management cluster with one host, whose Machine is `m`, and the fake installer.
 struct Lab {
     cluster: Cluster,
@@ -426,20 +438,37 @@ async fn an_installer_that_keeps_failing_to_log_in_is_killed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_missing_installer_changes_nothing_and_is_reported_with_a_hint() {
-    let Some(lab) = Lab::start().await else {
+async fn a_missing_installer_is_got_through_nix_and_nothing_changes_until_it_runs() {
+    let Some(mut lab) = Lab::start().await else {
         return;
     };
-    let _operator = lab
-        .cluster
-        .operator_with(|settings| settings.configurations.installer = "/nonexistent".into());
+    let flake = TempDir::new().unwrap();
+    let provide = |script: &str| std::fs::write(flake.path().join("script"), script).unwrap();
+    std::fs::write(flake.path().join("flake.nix"), INSTALLER_FLAKE).unwrap();
+    provide("#!/bin/sh\necho it is broken >&2; exit 1");
+    let _operator = lab.cluster.operator_with(|settings| {
+        settings.configurations.installer = "/nonexistent".into();
+        settings.configurations.installer_package =
+            format!("path:{}#installer", flake.path().display());
+    });
     lab.request_installation().await;
     let waiting = lab.cluster.wait_for_reason("web", "InstallerMissing").await;
     let text = message(&waiting, READY);
-    assert!(text.contains("nixpkgs#nixos-anywhere"), "{text}");
+    assert!(
+        text.contains("NIO_INSTALLER_PACKAGE") && text.contains("it is broken"),
+        "{text}"
+    );
     let status = waiting.status.unwrap();
     assert_eq!(status.full_install_started_time, None);
     assert!(!condition::is_true(&status.conditions, STALLED));
+
+    provide(&format!(
+        "#!/bin/sh\n[ $1 = --help ] || exec {} \"$@\"",
+        lab.file("nixos-anywhere").display()
+    ));
+    lab.reboot_when_asked().await;
+    lab.cluster.wait_for_reason("web", "Applied").await;
+    assert_eq!(lab.runs(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,4 +1,4 @@
-//! Tests a full installation with the real `nixos-anywhere`, if it is in `PATH`, on a host that
+//! Tests a full installation with the real `nixos-anywhere` from the `PATH`, on a host that
 //! identifies itself as the NixOS installer. The parts that a sandbox host lacks are simulated: the
 //! flake's disko script mounts a directory, `nixos-install` creates no boot entry, and the test itself
 //! boots the host from the new disk.
@@ -10,7 +10,6 @@ use std::process::Command;
 use nico_api::Machine;
 use nico_api::labels::FULL_INSTALLATION_APPLIED;
 use nico_api::nixos_configuration::conditions::READY;
-use nico_sandbox::tools;
 use serde_json::json;
 use tokio::task::block_in_place;
 
@@ -60,15 +59,6 @@ exec /usr/bin/nix-store "$@"
 "#;
 
 const REBOOT: &str = "#!/bin/sh\ntouch /var/reboot\n";
-
-/// Returns whether a prerequisite is missing, and if so reports the test as skipped.
-fn is_skipped() -> bool {
-    let can_run = nico_process::find(Path::new("nixos-anywhere")).is_some();
-    if !can_run {
-        tools::skip_unpackaged("this test needs nixos-anywhere");
-    }
-    !can_run
-}
 
 /// Makes a host identify itself as the NixOS installer and use `authorized_keys` in root's home directory.
 fn become_installer(disk: &Path) {
@@ -128,6 +118,7 @@ fn boot_from_new_disk(lab: &mut Lab, change: impl FnOnce(&Path)) {
 
 /// Starts an operator that uses the given installer.
 fn operator(lab: &Lab, installer: &Path) -> Operator {
+    nico_process::find(installer).expect("nixos-anywhere is in the PATH");
     lab.cluster.operator_with(|settings| {
         settings.configurations.substitute_on_destination = true;
         settings.configurations.installer = installer.to_owned();
@@ -185,10 +176,8 @@ fn fingerprints(machine: &Machine) -> &[String] {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs nixos-anywhere in the PATH"]
 async fn the_real_nixos_anywhere_installs_a_machine_once() {
-    if is_skipped() {
-        return;
-    }
     let Some(mut lab) = Lab::start_with(become_installer).await else {
         return;
     };
@@ -224,10 +213,8 @@ async fn the_real_nixos_anywhere_installs_a_machine_once() {
 
 /// `nixos-anywhere` needs a newer Nix than Debian 12's for this.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs nixos-anywhere in the PATH"]
 async fn the_real_nixos_anywhere_builds_on_a_machine_of_another_architecture() {
-    if is_skipped() {
-        return;
-    }
     let Some(mut lab) = Lab::start_with(become_installer).await else {
         return;
     };
@@ -247,10 +234,8 @@ async fn the_real_nixos_anywhere_builds_on_a_machine_of_another_architecture() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs nixos-anywhere in the PATH"]
 async fn a_system_with_a_new_host_key_is_recognized_by_its_installation_record() {
-    if is_skipped() {
-        return;
-    }
     let Some(mut lab) = Lab::start_with(become_installer).await else {
         return;
     };
@@ -272,10 +257,8 @@ async fn a_system_with_a_new_host_key_is_recognized_by_its_installation_record()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs nixos-anywhere in the PATH"]
 async fn a_password_rejected_after_the_preflight_aborts_the_installation() {
-    if is_skipped() {
-        return;
-    }
     let lab = Lab::start_with(|disk| {
         become_installer(disk);
         let options = "PubkeyAuthentication no\nPasswordAuthentication yes\nPermitRootLogin yes";

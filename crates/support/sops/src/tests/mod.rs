@@ -57,7 +57,7 @@ fn search_path() -> String {
 fn installed(program: &str) -> bool {
     let is_there = std::env::split_paths(&search_path()).any(|it| it.join(program).is_file());
     if !is_there {
-        nico_requirements::skip_unpackaged(&format!("{program} is not installed"));
+        nico_requirements::skip(&format!("{program} is not installed"));
     }
     is_there
 }

@@ -154,7 +154,7 @@ fn made_by_talosctl(lines: &[&str]) -> Option<tempfile::TempDir> {
         command.env("HOME", folder.path());
         match command.env("TALOSCONFIG", "talosconfig").output() {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-                nico_requirements::skip_unpackaged("talosctl is not installed");
+                nico_requirements::skip("talosctl is not installed");
                 return None;
             }
             output => assert!(output.as_ref().unwrap().status.success(), "{output:?}"),

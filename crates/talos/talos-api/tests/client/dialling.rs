@@ -162,7 +162,7 @@ async fn a_fingerprint_is_the_one_that_talosctl_takes() {
         command.env("HOME", lab.cluster.directory());
         let output = match command.output().await {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-                return nico_requirements::skip_unpackaged("talosctl is not installed");
+                return nico_requirements::skip("talosctl is not installed");
             }
             output => output.unwrap(),
         };

@@ -1,7 +1,6 @@
 //! Generation, against Talos' expected files and `talosctl gen config`.
 
 use std::fs;
-use std::path::Path;
 
 use nico_talos_config::{Cni, Configuration, Input, Patch, Role, Secrets, Version, generate};
 use serde_json::json;
@@ -27,12 +26,10 @@ fn assert_same(ours: &Configuration, expected: &str, name: &str) {
 
 #[test]
 fn every_expected_file_of_talos_is_generated() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../shared/talos");
-    let Ok(folders) = fs::read_dir(&root) else {
-        return nico_requirements::skip_unpackaged(
-            "../shared/talos, the expected files of Talos, is not there",
-        );
+    let Some(root) = nico_requirements::shared_or_skip("talos") else {
+        return;
     };
+    let folders = fs::read_dir(&root).unwrap();
     let text = |name: &str| fs::read_to_string(root.join(name)).unwrap();
     let secrets = Secrets::parse(&text("secrets.yaml"), "secrets.yaml").unwrap();
     let mut compared = 0;

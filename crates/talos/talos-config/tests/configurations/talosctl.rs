@@ -11,7 +11,7 @@ impl Talosctl {
     pub fn find() -> Option<Self> {
         let path = std::env::var_os("PATH").unwrap_or_default();
         if !std::env::split_paths(&path).any(|folder| folder.join("talosctl").is_file()) {
-            nico_requirements::skip_unpackaged("there is no talosctl on the PATH");
+            nico_requirements::skip("there is no talosctl on the PATH");
             return None;
         }
         Some(Self(tempfile::tempdir().unwrap()))

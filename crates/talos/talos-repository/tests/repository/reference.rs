@@ -37,13 +37,9 @@ cluster:
 
 #[test]
 fn a_real_repository_gives_configurations_that_talosctl_accepts() {
-    let source =
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../shared/gitops/anton-2025-06");
-    if !source.is_dir() {
-        return eprintln!(
-            "SKIPPED, nothing was tested: ../shared/gitops, a repository of somebody else, is not there"
-        );
-    }
+    let Some(source) = nico_requirements::shared_or_skip("gitops/anton-2025-06") else {
+        return;
+    };
     let folder = Folder::new();
     copy(&source, "talos", &folder);
     assert_has(

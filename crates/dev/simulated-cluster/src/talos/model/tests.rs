@@ -326,10 +326,9 @@ fn a_node_refuses_what_its_version_does_not_know_or_is_said_twice() {
 
 #[test]
 fn talos_own_expected_configurations_are_valid_for_their_version_and_later_ones() {
-    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../shared/talos");
-    if !folder.is_dir() {
-        return nico_requirements::skip_unpackaged("there is no ../shared/talos");
-    }
+    let Some(folder) = nico_requirements::shared_or_skip("talos") else {
+        return;
+    };
     for minor in [10, 12, 14] {
         for file in ["base-worker", "overrides-controlplane"] {
             let path = folder.join(format!("v1.{minor}/{file}.yaml"));

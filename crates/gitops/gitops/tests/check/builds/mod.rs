@@ -4,10 +4,9 @@ mod comparison;
 mod random;
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use nico_gitops::{disk, kustomize};
-use nico_requirements::skip_unpackaged;
 use proptest::prelude::*;
 
 use comparison::{NEWEST, by_name, compare, kubectl_minor, read};
@@ -35,11 +34,9 @@ fn every_supported_feature_builds_as_with_kubectl() {
 
 #[test]
 fn a_real_repository_builds_as_with_kubectl() {
-    let root: PathBuf =
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../shared/gitops/anton-2025-06");
-    if !root.is_dir() {
-        return skip_unpackaged("../shared/gitops, a repository of somebody else, is not there");
-    }
+    let Some(root) = nico_requirements::shared_or_skip("gitops/anton-2025-06") else {
+        return;
+    };
     if kubectl_minor().is_none() {
         return;
     }

@@ -86,7 +86,8 @@ impl Run<'_> {
         workspace: &Workspace,
     ) -> Result<(), StepError> {
         // Check all prerequisites before the disk is erased.
-        self.reconciler.nix.installer()?;
+        self.cancellable(async { Ok(self.reconciler.nix.installer().await?) })
+            .await?;
         let Some(disko_script) = &built.disko_script else {
             let output = self.attempt.desired.request.attribute.to_string();
             return Err(NixError::NoDiskLayout { output }.into());

@@ -73,7 +73,7 @@ fn go_agrees_with_the_expected_texts() {
     helm.args(["template", "--set", "Mtu=1500,Map.z=1"])
         .arg(chart.path());
     let Ok(output) = helm.output() else {
-        return nico_requirements::skip_unpackaged("helm is not installed");
+        return nico_requirements::skip("helm is not installed");
     };
     assert!(
         output.status.success(),
