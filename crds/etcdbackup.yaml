@@ -61,6 +61,7 @@ spec:
                 - Schedule
                 - Upgrade
                 - Deletion
+                - Removal
                 type: string
             required:
             - clusterRef
@@ -83,6 +84,12 @@ spec:
               finishedAt:
                 description: Time at which the backup succeeded or failed.
                 format: date-time
+                nullable: true
+                type: string
+              incarnation:
+                description: >-
+                  Tells clusters with the same name apart. It is derived from the cluster's CA,
+                  so a restore keeps it.
                 nullable: true
                 type: string
               keyRef:

@@ -79,11 +79,13 @@ spec:
                     description: >-
                       Time between scheduled backups, at least one minute. `0s` switches the schedule
                       off.
-                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
                     type: string
                   keep:
                     default: 28
-                    description: "Number of successful backups to keep for each trigger: schedule, upgrade, deletion and manual."
+                    description: |-
+                      Number of successful backups to keep for each trigger: schedule, upgrade, removal, deletion and manual. Those of
+                      an earlier cluster with the same name are counted separately.
                     format: int32
                     maximum: 1000.0
                     minimum: 1.0
@@ -345,6 +347,11 @@ spec:
                   rule: "!has(self.count) || self.count == 0 || (has(self.machines) && size(self.machines) > 0) || has(self.machineSelector)"
                 - message: dataPlane.machineSelector requires count
                   rule: "!has(self.machineSelector) || (has(self.machines) && size(self.machines) > 0) || has(self.count)"
+              deletionProtection:
+                description: |-
+                  Protects the cluster's data. Only `nico delete` resets the hosts. The removal of a node with local
+                  volumes, or of most machines of a role, waits for `nico approve`.
+                type: boolean
               deliverSshKey:
                 description: |-
                   Whether each machine receives the private SSH key with which NICO logs in to it, as the file
@@ -551,7 +558,7 @@ spec:
                       timeout:
                         default: 300s
                         description: Maximum duration of a drain.
-                        pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                        pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
                         type: string
                     type: object
                   exemptFromHealthCheck:
@@ -664,7 +671,7 @@ spec:
                           description: |-
                             Maximum time for which the gate may be closed after the change of a node. Before a change, NICO waits
                             without a limit.
-                          pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                          pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
                           type: string
                       required:
                       - name
@@ -703,7 +710,6 @@ spec:
                             days:
                               description: Days on which the window opens. Defaults to every day.
                               items:
-                                description: A day of the week.
                                 enum:
                                 - Monday
                                 - Tuesday
@@ -712,6 +718,27 @@ spec:
                                 - Friday
                                 - Saturday
                                 - Sunday
+                                - Mon
+                                - Tue
+                                - Wed
+                                - Thu
+                                - Fri
+                                - Sat
+                                - Sun
+                                - monday
+                                - tuesday
+                                - wednesday
+                                - thursday
+                                - friday
+                                - saturday
+                                - sunday
+                                - mon
+                                - tue
+                                - wed
+                                - thu
+                                - fri
+                                - sat
+                                - sun
                                 type: string
                               type: array
                             end:
@@ -748,12 +775,12 @@ spec:
                       Minimum time for which a node must stay healthy after its update before it counts as
                       updated. The period starts when the node's kubelet has renewed its Lease, and can extend
                       beyond `nodeReadyTimeout`.
-                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
                     type: string
                   nodeReadyTimeout:
                     default: 600s
                     description: Maximum time for a node to become Ready after its update.
-                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
                     type: string
                   onFailure:
                     default: RollBackNode
@@ -789,7 +816,7 @@ spec:
                     description: >-
                       Time for which a node must serve again after its change, with all gates open,
                       before the next node begins.
-                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
                     type: string
                 type: object
               secretDelivery:
@@ -816,6 +843,13 @@ spec:
               rule: "!has(self.adopted) || !self.adopted || (self.installMode == 'Never' && self.secretDelivery == 'Host' && has(self.deliverSshKey) && !self.deliverSshKey)"
             - message: an adopted cluster must list its machines by name, without machineSelector
               rule: "!has(self.adopted) || !self.adopted || (!has(self.controlPlane.machineSelector) && (!has(self.dataPlane) || !has(self.dataPlane.machineSelector)))"
+            - message: >-
+                this change loses deletionProtection and also changes the machines; keep the
+                field, or set it to false
+              rule: >-
+                has(self.deletionProtection) || !has(oldSelf.deletionProtection) ||
+                !oldSelf.deletionProtection || (self.controlPlane == oldSelf.controlPlane &&
+                (!has(oldSelf.dataPlane) || (has(self.dataPlane) && self.dataPlane == oldSelf.dataPlane)))
           status:
             description: The observed state of a workload cluster.
             nullable: true
@@ -1182,6 +1216,27 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              pendingRemovals:
+                description: Removals that wait for `nico approve`. No other change starts in the meantime.
+                items:
+                  description: A machine whose removal waits for `nico approve`.
+                  properties:
+                    machine:
+                      description: Name of the Machine.
+                      type: string
+                    message:
+                      description: The reason why the removal needs an approval.
+                      type: string
+                    volumes:
+                      description: "The local volumes that would be lost: a claim as `NAMESPACE/NAME`, or a path on the host."
+                      items:
+                        type: string
+                      type: array
+                  required:
+                  - machine
+                  - message
+                  type: object
+                type: array
               phase:
                 description: Lifecycle phase of a cluster.
                 enum:

@@ -354,6 +354,12 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              recordedConfiguration:
+                description: >-
+                  Name of the NixosConfiguration that was last applied according to the host
+                  itself, by any NICO server.
+                nullable: true
+                type: string
               sshHostKeyFingerprints:
                 description: Fingerprints (`SHA256:…`) of the host keys that are trusted for this machine.
                 items:

@@ -73,13 +73,13 @@ spec:
                     description: |-
                       Time that the host waits for NICO to confirm the activation over a new SSH connection before
                       it rolls back.
-                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
                     type: string
                   minHealthyTime:
                     description: |-
                       Time for which the host watches the services that the activation starts. One that crashes
                       within this time, and does not recover, fails the activation. The default is 10 seconds.
-                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
                     type: string
                   reboot:
                     description: |-

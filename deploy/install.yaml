@@ -77,6 +77,7 @@ spec:
                 - Schedule
                 - Upgrade
                 - Deletion
+                - Removal
                 type: string
             required:
             - clusterRef
@@ -99,6 +100,12 @@ spec:
               finishedAt:
                 description: Time at which the backup succeeded or failed.
                 format: date-time
+                nullable: true
+                type: string
+              incarnation:
+                description: >-
+                  Tells clusters with the same name apart. It is derived from the cluster's CA,
+                  so a restore keeps it.
                 nullable: true
                 type: string
               keyRef:
@@ -454,11 +461,13 @@ spec:
                     description: >-
                       Time between scheduled backups, at least one minute. `0s` switches the schedule
                       off.
-                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
                     type: string
                   keep:
                     default: 28
-                    description: "Number of successful backups to keep for each trigger: schedule, upgrade, deletion and manual."
+                    description: |-
+                      Number of successful backups to keep for each trigger: schedule, upgrade, removal, deletion and manual. Those of
+                      an earlier cluster with the same name are counted separately.
                     format: int32
                     maximum: 1000.0
                     minimum: 1.0
@@ -720,6 +729,11 @@ spec:
                   rule: "!has(self.count) || self.count == 0 || (has(self.machines) && size(self.machines) > 0) || has(self.machineSelector)"
                 - message: dataPlane.machineSelector requires count
                   rule: "!has(self.machineSelector) || (has(self.machines) && size(self.machines) > 0) || has(self.count)"
+              deletionProtection:
+                description: |-
+                  Protects the cluster's data. Only `nico delete` resets the hosts. The removal of a node with local
+                  volumes, or of most machines of a role, waits for `nico approve`.
+                type: boolean
               deliverSshKey:
                 description: |-
                   Whether each machine receives the private SSH key with which NICO logs in to it, as the file
@@ -926,7 +940,7 @@ spec:
                       timeout:
                         default: 300s
                         description: Maximum duration of a drain.
-                        pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                        pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
                         type: string
                     type: object
                   exemptFromHealthCheck:
@@ -1039,7 +1053,7 @@ spec:
                           description: |-
                             Maximum time for which the gate may be closed after the change of a node. Before a change, NICO waits
                             without a limit.
-                          pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                          pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
                           type: string
                       required:
                       - name
@@ -1078,7 +1092,6 @@ spec:
                             days:
                               description: Days on which the window opens. Defaults to every day.
                               items:
-                                description: A day of the week.
                                 enum:
                                 - Monday
                                 - Tuesday
@@ -1087,6 +1100,27 @@ spec:
                                 - Friday
                                 - Saturday
                                 - Sunday
+                                - Mon
+                                - Tue
+                                - Wed
+                                - Thu
+                                - Fri
+                                - Sat
+                                - Sun
+                                - monday
+                                - tuesday
+                                - wednesday
+                                - thursday
+                                - friday
+                                - saturday
+                                - sunday
+                                - mon
+                                - tue
+                                - wed
+                                - thu
+                                - fri
+                                - sat
+                                - sun
                                 type: string
                               type: array
                             end:
@@ -1123,12 +1157,12 @@ spec:
                       Minimum time for which a node must stay healthy after its update before it counts as
                       updated. The period starts when the node's kubelet has renewed its Lease, and can extend
                       beyond `nodeReadyTimeout`.
-                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
                     type: string
                   nodeReadyTimeout:
                     default: 600s
                     description: Maximum time for a node to become Ready after its update.
-                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
                     type: string
                   onFailure:
                     default: RollBackNode
@@ -1164,7 +1198,7 @@ spec:
                     description: >-
                       Time for which a node must serve again after its change, with all gates open,
                       before the next node begins.
-                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
                     type: string
                 type: object
               secretDelivery:
@@ -1191,6 +1225,13 @@ spec:
               rule: "!has(self.adopted) || !self.adopted || (self.installMode == 'Never' && self.secretDelivery == 'Host' && has(self.deliverSshKey) && !self.deliverSshKey)"
             - message: an adopted cluster must list its machines by name, without machineSelector
               rule: "!has(self.adopted) || !self.adopted || (!has(self.controlPlane.machineSelector) && (!has(self.dataPlane) || !has(self.dataPlane.machineSelector)))"
+            - message: >-
+                this change loses deletionProtection and also changes the machines; keep the
+                field, or set it to false
+              rule: >-
+                has(self.deletionProtection) || !has(oldSelf.deletionProtection) ||
+                !oldSelf.deletionProtection || (self.controlPlane == oldSelf.controlPlane &&
+                (!has(oldSelf.dataPlane) || (has(self.dataPlane) && self.dataPlane == oldSelf.dataPlane)))
           status:
             description: The observed state of a workload cluster.
             nullable: true
@@ -1557,6 +1598,27 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              pendingRemovals:
+                description: Removals that wait for `nico approve`. No other change starts in the meantime.
+                items:
+                  description: A machine whose removal waits for `nico approve`.
+                  properties:
+                    machine:
+                      description: Name of the Machine.
+                      type: string
+                    message:
+                      description: The reason why the removal needs an approval.
+                      type: string
+                    volumes:
+                      description: "The local volumes that would be lost: a claim as `NAMESPACE/NAME`, or a path on the host."
+                      items:
+                        type: string
+                      type: array
+                  required:
+                  - machine
+                  - message
+                  type: object
+                type: array
               phase:
                 description: Lifecycle phase of a cluster.
                 enum:
@@ -2113,6 +2175,12 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              recordedConfiguration:
+                description: >-
+                  Name of the NixosConfiguration that was last applied according to the host
+                  itself, by any NICO server.
+                nullable: true
+                type: string
               sshHostKeyFingerprints:
                 description: Fingerprints (`SHA256:…`) of the host keys that are trusted for this machine.
                 items:
@@ -2378,13 +2446,13 @@ spec:
                     description: |-
                       Time that the host waits for NICO to confirm the activation over a new SSH connection before
                       it rolls back.
-                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
                     type: string
                   minHealthyTime:
                     description: |-
                       Time for which the host watches the services that the activation starts. One that crashes
                       within this time, and does not recover, fails the activation. The default is 10 seconds.
-                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
                     type: string
                   reboot:
                     description: |-
@@ -3100,7 +3168,6 @@ webhooks:
         resources: [kubernetesclusters]
         operations: [CREATE, UPDATE]
         scope: Namespaced
-    # No other write depends on the operator.
     matchConditions:
       - name: sets-gates-or-windows
         expression: >-
@@ -3110,3 +3177,49 @@ webhooks:
       - name: is-not-a-restore
         expression: >-
           oldObject != null || !('nico.homystack.com/cluster' in object.metadata.?finalizers.orValue([]))
+  # While the operator is down, the API server's error has only this name to say what to do.
+  - name: confirm-with-nico-delete.nico.homystack.com
+    failurePolicy: Fail
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    clientConfig:
+      service:
+        name: nico-admission
+        namespace: "nico-system"
+        path: /validate
+    rules:
+      - apiGroups: [nico.homystack.com]
+        apiVersions: [v1alpha1]
+        resources: [kubernetesclusters]
+        operations: [DELETE]
+        scope: Namespaced
+    matchConditions:
+      - name: is-protected
+        expression: >-
+          oldObject.?spec.?deletionProtection.orValue(false) && !has(oldObject.metadata.deletionTimestamp) &&
+          oldObject.metadata.?annotations[?'nico.homystack.com/deletion-confirmed'].orValue('') != oldObject.metadata.uid
+      # A namespace deletes whole collections, and would never finish. That leaves the hosts running.
+      - name: is-not-a-collection
+        expression: has(request.name) && request.name != ''
+  # All other writes succeed without the operator.
+  - name: values.nico.homystack.com
+    failurePolicy: Ignore
+    timeoutSeconds: 3
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    clientConfig:
+      service:
+        name: nico-admission
+        namespace: "nico-system"
+        path: /validate
+    rules:
+      - apiGroups: [nico.homystack.com, nio.homystack.com]
+        apiVersions: [v1alpha1]
+        resources: [kubernetesclusters, machines, nixosconfigurations]
+        operations: [CREATE, UPDATE]
+        scope: Namespaced
+    matchConditions:
+      - name: changes-the-spec
+        expression: oldObject == null || oldObject.?spec != object.?spec
+      - name: is-not-generated
+        expression: "!has(object.metadata.ownerReferences)"

@@ -13,10 +13,11 @@ crds:
   # Install and upgrade the CRDs with the chart. Uninstalling the chart keeps them.
   install: true
 
-# A webhook that refuses invalid health gates and maintenance windows when they are applied.
+# A webhook that refuses values that can never work, and the deletion of a protected cluster.
 admission:
   enabled: true
-  # While the API server cannot reach the operator, `Fail` refuses new gates and windows, and `Ignore` accepts them unchecked.
+  # While the API server cannot reach the operator, `Fail` refuses such a deletion, and new gates and windows.
+  # `Ignore` accepts them unchecked.
   failurePolicy: Fail
   port: 9443
 

@@ -23,6 +23,12 @@ enum Manifest {
 /// The everyday habit of deleting owned objects, so that their controller recreates them.
 pub const CONFIGURATIONS: Accident = accident("nixconf --all", &[]);
 
+/// The cluster is deleted last, when the kinds that it reads may be gone.
+pub const DEFINITIONS: Accident = accident(
+    "crd machines.nio.homystack.com nixosconfigurations.nio.homystack.com kubernetesclusters.nico.homystack.com",
+    &[Manifest::Definitions, Manifest::Machines, Manifest::Cluster],
+);
+
 /// Every kind of object that the operator owns or reads.
 pub const ALL: &[Accident] = {
     use Manifest::{Cluster, Definitions, Machines};

@@ -191,7 +191,7 @@ impl Lab {
         command
             .args(arguments)
             .arg("--kubeconfig")
-            .arg(self.stack.kubeconfig());
+            .arg(self.kubectl.kubeconfig());
         let output = command.env("COLUMNS", "2000").output().await?;
         let text = String::from_utf8([output.stdout, output.stderr].concat())?;
         ensure!(

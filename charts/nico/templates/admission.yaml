@@ -20,7 +20,6 @@ webhooks:
         resources: [kubernetesclusters]
         operations: [CREATE, UPDATE]
         scope: Namespaced
-    # No other write depends on the operator.
     matchConditions:
       - name: sets-gates-or-windows
         expression: >-
@@ -30,6 +29,52 @@ webhooks:
       - name: is-not-a-restore
         expression: >-
           oldObject != null || !('nico.homystack.com/cluster' in object.metadata.?finalizers.orValue([]))
+  # While the operator is down, the API server's error has only this name to say what to do.
+  - name: confirm-with-nico-delete.nico.homystack.com
+    failurePolicy: {{ .Values.admission.failurePolicy }}
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    clientConfig:
+      service:
+        name: nico-admission
+        namespace: {{ .Release.Namespace | quote }}
+        path: /validate
+    rules:
+      - apiGroups: [nico.homystack.com]
+        apiVersions: [v1alpha1]
+        resources: [kubernetesclusters]
+        operations: [DELETE]
+        scope: Namespaced
+    matchConditions:
+      - name: is-protected
+        expression: >-
+          oldObject.?spec.?deletionProtection.orValue(false) && !has(oldObject.metadata.deletionTimestamp) &&
+          oldObject.metadata.?annotations[?'nico.homystack.com/deletion-confirmed'].orValue('') != oldObject.metadata.uid
+      # A namespace deletes whole collections, and would never finish. That leaves the hosts running.
+      - name: is-not-a-collection
+        expression: has(request.name) && request.name != ''
+  # All other writes succeed without the operator.
+  - name: values.nico.homystack.com
+    failurePolicy: Ignore
+    timeoutSeconds: 3
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    clientConfig:
+      service:
+        name: nico-admission
+        namespace: {{ .Release.Namespace | quote }}
+        path: /validate
+    rules:
+      - apiGroups: [nico.homystack.com, nio.homystack.com]
+        apiVersions: [v1alpha1]
+        resources: [kubernetesclusters, machines, nixosconfigurations]
+        operations: [CREATE, UPDATE]
+        scope: Namespaced
+    matchConditions:
+      - name: changes-the-spec
+        expression: oldObject == null || oldObject.?spec != object.?spec
+      - name: is-not-generated
+        expression: "!has(object.metadata.ownerReferences)"
 ---
 apiVersion: v1
 kind: Service

@@ -10,7 +10,7 @@ use kube::api::DynamicObject;
 use nico_cluster_plan::secrets::Exposure;
 use nico_enrolment::erasure::{self, Disks};
 use nico_enrolment::manifests;
-use nico_enrolment::preflight::invalid_rollout_fields;
+use nico_enrolment::preflight::invalid_fields;
 
 use crate::confirm::Terminal;
 use crate::connection::{Connection, Management};
@@ -55,11 +55,9 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     }
     ensure!(!objects.is_empty(), "no objects to apply");
     for object in &objects {
-        if let Some((_, problem)) = invalid_rollout_fields(&serde_json::json!(object)).first() {
-            anyhow::bail!(
-                "cannot apply KubernetesCluster {}: {problem}",
-                object.name_any()
-            );
+        if let Some((_, problem)) = invalid_fields(&serde_json::json!(object)).first() {
+            let kind = object.types.clone().unwrap_or_default().kind;
+            anyhow::bail!("cannot apply {kind} {}: {problem}", object.name_any());
         }
     }
     let management = arguments.connection.open_to_apply(&objects).await?;

@@ -5,10 +5,7 @@ use std::time::Duration;
 /// Whole seconds, as the reference writes them, or a duration such as `90s`, `5m` or `1h30m`.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     let seconds = text.parse().map(Duration::from_secs).ok();
-    let parsed = seconds.or_else(|| {
-        let duration: kube::core::Duration = text.parse().ok()?;
-        (!duration.is_negative()).then(|| duration.into())
-    });
+    let parsed = seconds.or_else(|| nico_api::duration::parse(text).ok().map(Duration::from));
     parsed
         .filter(|duration| !duration.is_zero())
         .ok_or_else(|| {
@@ -26,7 +23,15 @@ mod tests {
         assert_eq!(duration("60"), Ok(Duration::from_secs(60)));
         assert_eq!(duration("90s"), Ok(Duration::from_secs(90)));
         assert_eq!(duration("1h30m"), Ok(Duration::from_secs(5400)));
-        for bad in ["", "0", "-5", "-5s", "soon", "5 minutes"] {
+        for bad in [
+            "",
+            "0",
+            "-5",
+            "-5s",
+            "soon",
+            "5 minutes",
+            "99999999999999999999h",
+        ] {
             assert!(duration(bad).is_err(), "{bad}");
         }
     }

@@ -123,6 +123,7 @@ enum Command {
     Reconcile(clusters::reconcile::Arguments),
     History(clusters::history::Arguments),
     Rollback(clusters::rollback::Arguments),
+    Approve(clusters::approve::Arguments),
     Override(clusters::override_windows::Arguments),
     Restart(clusters::restart::Arguments),
     RotateToken(clusters::rotate_token::Arguments),
@@ -234,6 +235,7 @@ pub fn nico() -> ExitCode {
         Command::Reconcile(arguments) => block_on(clusters::reconcile::run(arguments)).map(done),
         Command::History(arguments) => block_on(clusters::history::run(arguments)).map(done),
         Command::Rollback(arguments) => block_on(clusters::rollback::run(arguments)).map(done),
+        Command::Approve(arguments) => block_on(clusters::approve::run(arguments)).map(done),
         Command::Override(arguments) => {
             block_on(clusters::override_windows::run(arguments)).map(done)
         }

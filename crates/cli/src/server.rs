@@ -57,6 +57,10 @@ pub(crate) struct Arguments {
     /// Do not print a login link at startup. Use this if the output goes to a log.
     #[arg(long)]
     no_login_link: bool,
+    /// After each change, also store the server's own backup in the S3 bucket of this cluster, encrypted with the key of
+    /// the cluster's etcd backups.
+    #[arg(long, env = "NICO_BACKUP_TO", value_name = "[NAMESPACE/]CLUSTER")]
+    backup_to: Option<String>,
     #[command(flatten, next_help_heading = "Operator options")]
     operator: operator::Arguments,
 }
@@ -201,13 +205,18 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
     settings
         .base_config_path
         .get_or_insert_with(|| folder.work());
-    (settings.backup_directory).get_or_insert_with(|| folder.etcd_backups());
+    let etcd_backups = (settings.backup_directory).get_or_insert_with(|| folder.etcd_backups());
     // The folder is locked, so the one before has ended, and its Lease need not run out.
     settings
         .process
         .identity
         .get_or_insert_with(|| "nico-server".to_owned());
-    let server = Server::start(folder, options).await?;
+    let mut server = Server::start(folder, options).await?;
+    server.set_etcd_backup_directory(etcd_backups);
+    if let Some(cluster) = arguments.backup_to.as_deref().filter(|it| !it.is_empty()) {
+        let (namespace, name) = cluster.split_once('/').unwrap_or(("default", cluster));
+        server.back_up_to(namespace, name);
+    }
     let is_held =
         prepare_namespace(&server, settings.namespace.as_deref().unwrap_or("default")).await?;
     let mut operator = Operator::start(settings, server.client(), stop).await?;

@@ -87,6 +87,7 @@ async fn a_cluster_becomes_ready_shows_itself_in_kubectl_and_leaves_nothing() ->
         ensure!(nodes.matches("control-plane").count() == 3, "{nodes}");
 
         accidents::survives(lab, &accidents::CONFIGURATIONS).await?;
+        accidents::survives(lab, &accidents::DEFINITIONS).await?;
 
         // Kubernetes now deletes the configurations before the cluster has approved their removal.
         lab.kubectl(&[

@@ -13,7 +13,7 @@ const INVALID: &str = "status.phase = 'Running'";
 const POSITION: &str = "spec.rollout.gates[0].objects.expression is invalid: line 1, column 14";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_invalid_expression_or_time_zone_is_refused_and_no_other_write_needs_the_operator()
+async fn invalid_values_and_forced_deletions_are_refused_and_no_other_write_needs_the_operator()
 -> Result<()> {
     let Some(kubeadm) = kubeadm_or_skip().filter(|_| !Helm::is_missing()) else {
         return Ok(());
@@ -24,6 +24,12 @@ async fn an_invalid_expression_or_time_zone_is_refused_and_no_other_write_needs_
     lab.run(async |lab| {
         is_checked(lab).await?;
         invalid_settings_are_refused(lab).await?;
+        apply_protected(lab, "1d", &[]).await?;
+        a_forced_apply_is_refused(lab, "run `nico delete safe`").await?;
+        is_refused(
+            apply_protected(lab, "99999999999999999999h", &[]).await,
+            "290 years",
+        )?;
         let backup = eventually("the operator manages the cluster", async || {
             let cluster = lab.clusters().get("home").await?;
             Ok(cluster.metadata.finalizers.is_some().then_some(cluster))
@@ -37,6 +43,7 @@ async fn an_invalid_expression_or_time_zone_is_refused_and_no_other_write_needs_
         ensure!(ca_bundle(lab).await? == bundle);
         only_new_gates_and_windows_wait(lab).await?;
         restore(lab, backup).await?;
+        a_forced_apply_is_refused(lab, "confirm-with-nico-delete").await?;
 
         helm.run(&format!("{UPGRADE} --set admission.failurePolicy=Ignore"))?;
         eventually("an invalid gate is stored", async || {
@@ -50,6 +57,12 @@ async fn an_invalid_expression_or_time_zone_is_refused_and_no_other_write_needs_
         is_checked(lab).await?;
         ensure!(ca_bundle(lab).await? == bundle);
         apply(lab, "home", &rollout(INVALID, "Asia/Tokyo"), &[]).await?;
+
+        lab.nico(&["delete", "safe", "--yes", "--wait"]).await?;
+        lab.kubectl(&["create", "namespace", "other"]).await?;
+        apply_protected(lab, "1d", &["--namespace=other"]).await?;
+        lab.kubectl(&["delete", "namespace", "other", "--timeout=3m"])
+            .await?;
 
         let secret = ["secret/nico-admission-tls", "--namespace=nico-system"];
         lab.kubectl(&[&["delete"][..], &secret].concat()).await?;
@@ -102,6 +115,20 @@ async fn invalid_settings_are_refused(lab: &Lab) -> Result<()> {
     ];
     ensure!(lab.kubectl(&generation).await? == "3");
     Ok(())
+}
+
+/// The API server itself finds the typo, before any webhook, so kubectl tries to delete the cluster.
+async fn a_forced_apply_is_refused(lab: &Lab, cause: &str) -> Result<()> {
+    let uid = lab.clusters().get("safe").await?.metadata.uid;
+    is_refused(apply_protected(lab, "daily", &["--force"]).await, cause)?;
+    let after = lab.clusters().get("safe").await?.metadata;
+    ensure!(after.uid == uid && after.deletion_timestamp.is_none());
+    Ok(())
+}
+
+async fn apply_protected(lab: &Lab, interval: &str, flags: &[&str]) -> Result<String> {
+    let spec = json!({"deletionProtection": true, "backup": {"interval": interval}});
+    apply_spec(lab, "safe", spec, flags).await
 }
 
 async fn only_new_gates_and_windows_wait(lab: &Lab) -> Result<()> {
@@ -161,9 +188,15 @@ async fn ca_bundle(lab: &Lab) -> Result<String> {
 }
 
 async fn apply(lab: &Lab, name: &str, rollout: &Value, flags: &[&str]) -> Result<String> {
+    apply_spec(lab, name, json!({"rollout": rollout}), flags).await
+}
+
+async fn apply_spec(lab: &Lab, name: &str, mut spec: Value, flags: &[&str]) -> Result<String> {
+    spec["gitRepo"] = json!("file:///none");
+    spec["controlPlane"] = json!({"machines": ["cp-01"]});
     let cluster = json!({
         "apiVersion": "nico.homystack.com/v1alpha1", "kind": "KubernetesCluster", "metadata": {"name": name},
-        "spec": {"gitRepo": "file:///none", "controlPlane": {"machines": ["cp-01"]}, "rollout": rollout},
+        "spec": spec,
     });
     let arguments = [&["apply", "-f", "-"], flags].concat();
     Ok(lab

@@ -17,6 +17,7 @@ mod laptop;
 mod manual;
 mod netboot;
 mod process;
+mod protection;
 mod sync_crashes;
 mod tutorial;
 mod virtual_ip;

@@ -85,6 +85,7 @@ pub struct Builder {
     cipher: Option<Arc<dyn Cipher>>,
     interceptor: Option<Arc<dyn Interceptor>>,
     validation: fn(&Value) -> Vec<Cause>,
+    deletion_refusal: fn(&Value) -> Option<String>,
 }
 
 /// A running Kubernetes API server. It ends when it is dropped or [shut down](Self::shutdown).
@@ -269,6 +270,13 @@ impl Builder {
         self
     }
 
+    /// Refuses the deletion by name of a custom object for which `refusal` returns a reason.
+    #[must_use]
+    pub fn deletion_refusal(mut self, refusal: fn(&Value) -> Option<String>) -> Self {
+        self.deletion_refusal = refusal;
+        self
+    }
+
     /// Starts the server. When this returns, it serves.
     ///
     /// # Errors
@@ -311,6 +319,7 @@ impl Builder {
         }
         let api = Arc::new(Api {
             validation: self.validation,
+            deletion_refusal: self.deletion_refusal,
             ..Api::new(storage, access, shutdown.clone())
         });
         for namespace in bootstrap::NAMESPACES {
@@ -391,6 +400,7 @@ impl Server {
             cipher: None,
             interceptor: None,
             validation: |_| Vec::new(),
+            deletion_refusal: |_| None,
         }
     }
 

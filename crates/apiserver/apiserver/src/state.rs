@@ -34,6 +34,8 @@ pub struct Api {
     pub shutdown: CancellationToken,
     /// Checks custom objects beyond their schemas.
     pub validation: fn(&Value) -> Vec<Cause>,
+    /// Protects custom objects from deletion.
+    pub deletion_refusal: fn(&Value) -> Option<String>,
 }
 
 /// The object, or the collection, that a request is about.
@@ -61,6 +63,7 @@ impl Api {
             metrics: Metrics::default(),
             shutdown,
             validation: |_| Vec::new(),
+            deletion_refusal: |_| None,
         }
     }
 }

@@ -30,7 +30,7 @@ use nico_clusters::source::Sources;
 use nico_enrolment::{edits, manifests};
 
 use super::announce;
-use super::delete::{delete_exactly, wait_until_deleted};
+use super::delete::{delete_exactly, record_confirmation, wait_until_deleted};
 use crate::connection::{Connection, Management, cluster_name};
 use crate::output::Screen;
 use hosts::Token;
@@ -162,6 +162,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let review = review(&arguments, &management, &cluster, &evaluation).await;
     if existing.is_none() && (review.is_err() || arguments.dry_run) {
         let withdraw = async {
+            record_confirmation(&management, &cluster).await?;
             delete_exactly(&management, &cluster).await?;
             let gone = wait_until_deleted(&management, &cluster);
             tokio::time::timeout(OPERATOR_TIMEOUT, gone).await?
@@ -186,6 +187,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
 fn new_cluster(name: &str, namespace: &str) -> KubernetesCluster {
     let spec = KubernetesClusterSpec {
         adopted: true,
+        deletion_protection: true,
         paused: true,
         recurse_submodules: Some(false),
         install_mode: InstallMode::Never,

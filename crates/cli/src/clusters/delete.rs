@@ -59,7 +59,10 @@ async fn cluster(arguments: &Arguments, name: &str) -> anyhow::Result<()> {
     if cluster.spec.adopted {
         return release::release(&management, &cluster, false, arguments.yes).await;
     }
-    if cluster.metadata.deletion_timestamp.is_none() {
+    if cluster.metadata.deletion_timestamp.is_none()
+        || cluster.is_protected()
+        || cluster.is_deletion_paused()
+    {
         let statuses = cluster.status.iter();
         let machines = Vec::from_iter(statuses.flat_map(|it| it.applied_machines.keys().cloned()));
         let url = &management.url;
@@ -88,6 +91,7 @@ async fn cluster(arguments: &Arguments, name: &str) -> anyhow::Result<()> {
         edits::annotate(&api, name, labels::SKIP_BACKUP, "true").await?;
     }
     let published = nico_enrolment::kubeconfig::fetch(&management.client, &cluster).await;
+    record_confirmation(&management, &cluster).await?;
     delete(
         &management,
         &cluster,
@@ -144,6 +148,21 @@ where
         screen.say(&format!("{name} deleted"))?;
     }
     Ok(())
+}
+
+/// Lets the deletion of a cluster pass its protection and its pause.
+pub(super) async fn record_confirmation(
+    management: &Management,
+    cluster: &KubernetesCluster,
+) -> anyhow::Result<()> {
+    let (api, uid) = (
+        management.api::<KubernetesCluster>(),
+        cluster.uid().unwrap_or_default(),
+    );
+    match edits::annotate(&api, &cluster.name_any(), labels::DELETION_CONFIRMED, &uid).await {
+        Err(nico_enrolment::Error::Api(kube::Error::Api(status))) if status.code == 404 => Ok(()),
+        annotated => Ok(annotated.map(drop)?),
+    }
 }
 
 /// Deletes the object that the user has confirmed, and not a successor of the same name.

@@ -1,6 +1,7 @@
 //! The commands for a cluster's lifecycle, from `pause` to `delete`.
 
 pub(crate) mod adopt;
+pub(crate) mod approve;
 pub(crate) mod delete;
 pub(crate) mod history;
 pub(crate) mod override_windows;

@@ -3,10 +3,10 @@
 use anyhow::{Context, ensure};
 use clap::Args;
 use kube::ResourceExt;
-use kube::api::ListParams;
+use kube::api::{ListParams, Patch, PatchParams};
 use nico_api::{KubernetesCluster, MachineOperation};
 
-use super::delete::{delete_exactly, wait_until_deleted};
+use super::delete::{delete_exactly, record_confirmation, wait_until_deleted};
 use super::{announce, check_absent_from_git};
 use crate::connection::{Connection, Management, cluster_name};
 use crate::output::Screen;
@@ -17,6 +17,8 @@ use crate::output::Screen;
 /// is drained or deleted, and etcd keeps its members. The Machines stay until you run `nico machines remove`.
 ///
 /// A cluster that the NICO server syncs must be removed from Git first. This command then confirms the removal.
+///
+/// For a cluster that was deleted without `nico delete`, this command stops the resets of its hosts.
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// Name of the cluster.
@@ -36,12 +38,30 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let management = arguments.connection.open_for_changes().await?;
     let name = &arguments.cluster;
     let cluster = management.cluster(name).await?;
+    if cluster.metadata.deletion_timestamp.is_some()
+        && !cluster.spec.adopted
+        && !cluster.is_deletion_confirmed()
+    {
+        return stop_deletion(&management, &cluster).await;
+    }
     ensure!(
         cluster.spec.adopted,
         "cannot release cluster {name}: NICO has created it, and its flake needs NICO's cluster.nix; `nico pause \
          {name}` stops all changes, and `nico delete {name}` resets its machines"
     );
     release(&management, &cluster, arguments.force, arguments.yes).await
+}
+
+/// Kubernetes cannot undo a deletion, so it is completed as that of a protected cluster.
+async fn stop_deletion(management: &Management, cluster: &KubernetesCluster) -> anyhow::Result<()> {
+    let (api, name) = (management.api::<KubernetesCluster>(), cluster.name_any());
+    let protection = Patch::Merge(serde_json::json!({"spec": {"deletionProtection": true}}));
+    api.patch(&name, &PatchParams::default(), &protection)
+        .await?;
+    wait_until_deleted(management, cluster).await?;
+    Ok(Screen::new().say(&format!(
+        "{name} released, and no further host is reset. Apply its manifest again to take the hosts back."
+    ))?)
 }
 
 /// Asks for confirmation, and releases an adopted cluster. An interrupted release can be repeated.
@@ -72,6 +92,7 @@ pub(super) async fn release(
             busy.join(", ")
         );
     }
+    record_confirmation(management, cluster).await?;
     delete_exactly(management, cluster).await?;
     Screen::remark(&format!("Waiting for the operator to release {name}."));
     wait_until_deleted(management, cluster).await?;

@@ -2,6 +2,7 @@
 
 mod backups;
 mod restore;
+mod verify;
 
 use std::fmt::Debug;
 use std::pin::pin;
@@ -33,6 +34,7 @@ pub(crate) struct Arguments {
 enum Command {
     Backup(backups::Create),
     Backups(backups::List),
+    Verify(verify::Arguments),
     Restore(restore::Restore),
     Recover(restore::Recover),
 }
@@ -41,6 +43,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     match arguments.command {
         Command::Backup(arguments) => backups::create(arguments).await,
         Command::Backups(arguments) => backups::list(arguments).await,
+        Command::Verify(arguments) => verify::run(&arguments),
         Command::Restore(arguments) => restore::restore(arguments).await,
         Command::Recover(arguments) => restore::recover(arguments).await,
     }

@@ -37,6 +37,7 @@ pub(crate) const LISTED: &[Group] = &[
             "reconcile",
             "history",
             "rollback",
+            "approve",
             "override",
             "restart",
             "rotate-token",

@@ -3,7 +3,8 @@
 mod commands;
 mod metrics;
 mod reasons;
-#[cfg(all(test, feature = "dev", feature = "server"))]
+#[cfg(test)]
+#[cfg(all(feature = "dev", feature = "server"))]
 mod released;
 mod resources;
 mod schemas;

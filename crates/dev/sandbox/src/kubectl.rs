@@ -56,6 +56,11 @@ impl Kubectl {
         &self.directory
     }
 
+    /// The kubeconfig that it uses.
+    pub fn kubeconfig(&self) -> &Path {
+        &self.kubeconfig
+    }
+
     /// Another binary, for instance of another version.
     #[must_use]
     pub fn with_program(self, program: &Path) -> Self {

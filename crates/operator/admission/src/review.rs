@@ -1,4 +1,4 @@
-//! Answers an `AdmissionReview` for a KubernetesCluster.
+//! Answers an `AdmissionReview` for one of NICO's resources.
 
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -22,9 +22,12 @@ impl Review {
     /// An error that is already stored is only a warning, so that it does not block a change to another gate.
     pub(crate) fn answer(self) -> Value {
         let stored = problems(&self.request.old_object);
-        let (old, new): (Vec<_>, Vec<_>) = problems(&self.request.object)
+        let (old, mut new): (Vec<_>, Vec<_>) = problems(&self.request.object)
             .into_iter()
             .partition(|it| stored.contains(it));
+        if self.request.object.is_null() {
+            new.extend(nico_validation::deletion_refusal(&self.request.old_object));
+        }
         let mut response =
             json!({"uid": self.request.uid, "allowed": new.is_empty(), "warnings": old});
         if !new.is_empty() {
@@ -36,8 +39,8 @@ impl Review {
     }
 }
 
-fn problems(cluster: &Value) -> Vec<String> {
-    let invalid = nico_gates::invalid_rollout_fields(cluster).into_iter();
+fn problems(object: &Value) -> Vec<String> {
+    let invalid = nico_validation::invalid_fields(object).into_iter();
     invalid.map(|(_, problem)| problem).collect()
 }
 

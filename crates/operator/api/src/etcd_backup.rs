@@ -72,6 +72,8 @@ pub enum Trigger {
     Upgrade,
     /// The cluster is about to be deleted.
     Deletion,
+    /// A control plane node is about to leave.
+    Removal,
 }
 
 /// The progress of a backup, and then its contents and location.
@@ -105,6 +107,9 @@ pub struct EtcdBackupStatus {
     /// The last Git commit that every node ran.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<String>,
+    /// Tells clusters with the same name apart. It is derived from the cluster's CA, so a restore keeps it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub incarnation: Option<String>,
     /// The cluster's settings at the time of the backup.
     #[serde(flatten)]
     pub storage: Storage,
@@ -116,9 +121,11 @@ pub struct EtcdBackupStatus {
 pub struct BackupPolicy {
     /// Time between scheduled backups, at least one minute. `0s` switches the schedule off.
     #[serde(default = "default_interval")]
+    #[serde(deserialize_with = "crate::duration::deserialize")]
     #[schemars(schema_with = "crate::schema::duration")]
     pub interval: Duration,
-    /// Number of successful backups to keep for each trigger: schedule, upgrade, deletion and manual.
+    /// Number of successful backups to keep for each trigger: schedule, upgrade, removal, deletion and manual. Those of
+    /// an earlier cluster with the same name are counted separately.
     #[serde(default = "default_keep")]
     #[schemars(range(min = 1, max = 1000))]
     pub keep: i32,
@@ -207,6 +214,11 @@ impl EtcdBackup {
     /// Whether the backup is stored and verified.
     pub fn is_good(&self) -> bool {
         self.phase() == OperationPhase::Succeeded
+    }
+
+    /// Returns the incarnation of the cluster that was backed up, if it is known.
+    pub fn incarnation(&self) -> Option<&str> {
+        self.status.as_ref()?.incarnation.as_deref()
     }
 
     /// Whether the backup has succeeded or failed.

@@ -2,6 +2,8 @@
 
 mod summary;
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta, Time};
 use kube::core::Duration;
 use kube::{CustomResource, KubeSchema};
@@ -78,6 +80,7 @@ pub struct GitSyncSpec {
     /// Interval at which the repository is polled and drift is corrected. Values below one second
     /// count as one second.
     #[serde(default = "default_interval")]
+    #[serde(deserialize_with = "crate::duration::deserialize")]
     #[schemars(schema_with = "crate::schema::duration")]
     pub interval: Duration,
     /// Suspends the sync. Synced clusters stay at their commit, and drift is not corrected.
@@ -161,6 +164,9 @@ pub struct GitSyncStatus {
     /// `Kind/name`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pending_removals: Vec<String>,
+    /// The new name of each cluster among `pendingRemovals` whose manifest seems to have been renamed.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub renamed_clusters: BTreeMap<String, String>,
     /// Changes outside Git that were reverted in the last 24 hours. At most 20 are listed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub drift: Vec<Drift>,

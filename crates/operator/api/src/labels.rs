@@ -149,6 +149,11 @@ pub const REPEAT_FULL_INSTALL: &str = "nio.homystack.com/repeat-full-install";
 /// `true` accompanies it.
 pub const RESTORE: &str = "nico.homystack.com/restore";
 
+/// Annotation on a KubernetesCluster, set to the object's UID: a user has confirmed its deletion. `nico delete` sets it.
+pub const DELETION_CONFIRMED: &str = "nico.homystack.com/deletion-confirmed";
+/// Annotation on a KubernetesCluster: the Machines whose removal a user has approved, separated by spaces. The operator
+/// takes out each one that has left, or is no longer leaving.
+pub const APPROVED_REMOVALS: &str = "nico.homystack.com/approved-removals";
 /// Annotation with the value `true` on a KubernetesCluster: its deletion does not wait for a backup.
 pub const SKIP_BACKUP: &str = "nico.homystack.com/skip-backup";
 

@@ -12,12 +12,14 @@
 //! - [`condition`], [`reason`]: Kubernetes conditions and their reasons
 //! - [`labels`], [`names`], [`references`]: labels, annotations, validated names, object references
 //! - [`explanation`]: the state of a cluster in words; [`log`]: the Secret with the log of a failure
+//! - [`duration`]: durations such as `90s` or `1d`
 //! - [`netboot`]: the records of network boot
 //! - [`operator`]: the operator's liveness, derived from its Lease
 //! - [`crds`]: all CustomResourceDefinitions
 
 pub mod condition;
 pub mod crds;
+pub mod duration;
 pub mod etcd_backup;
 pub mod etcd_restore;
 pub mod explanation;

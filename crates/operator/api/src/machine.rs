@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::netboot::Boot;
+use crate::reason::MachineReason;
 use crate::references::{PasswordReference, SecretReference};
 use crate::{condition, labels};
 pub use facts::{Disk, Facts, NixosFacts, OperatingSystem, retain_identifying};
@@ -181,6 +182,9 @@ pub struct MachineStatus {
     /// Name of the NixosConfiguration that is applied to the machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applied_configuration: Option<String>,
+    /// Name of the NixosConfiguration that was last applied according to the host itself, by any NICO server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recorded_configuration: Option<String>,
     /// Git commit of the applied configuration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applied_commit: Option<String>,
@@ -351,6 +355,13 @@ impl Machine {
         condition::find(&self.status.as_ref()?.conditions, conditions::DUPLICATE)
             .filter(|condition| condition.status == "True")
             .map(|condition| condition.message.as_str())
+    }
+
+    /// If another NICO server has taken the host over, returns a message that names it.
+    pub fn other_server(&self) -> Option<&str> {
+        condition::find(&self.status.as_ref()?.conditions, conditions::REACHABLE)
+            .filter(|it| it.reason == MachineReason::ManagedByAnotherServer.as_str())
+            .map(|it| it.message.as_str())
     }
 
     /// Whether a probe has ever reached the host, and so has compared it with the other Machines.

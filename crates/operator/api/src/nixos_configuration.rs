@@ -210,11 +210,13 @@ pub struct Activation {
         default = "default_confirm_timeout",
         skip_serializing_if = "is_default_timeout"
     )]
+    #[serde(deserialize_with = "crate::duration::deserialize")]
     #[schemars(schema_with = "crate::schema::duration")]
     pub confirm_timeout: Duration,
     /// Time for which the host watches the services that the activation starts. One that crashes
     /// within this time, and does not recover, fails the activation. The default is 10 seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "crate::duration::deserialize_option")]
     #[schemars(schema_with = "crate::schema::duration")]
     pub min_healthy_time: Option<Duration>,
     /// Whether the host rolls back to the previous generation if the activation is not confirmed.

@@ -75,6 +75,7 @@ reasons! {
         RemovalForced = "A NixosConfiguration was force-removed, so the host still runs it.",
         Released = "The machine was released from an adopted cluster, and still runs its Kubernetes.",
         ClusterRemains = "The machine has left a cluster, but still has containers, data or network interfaces from it.",
+        ManagedByAnotherServer = "Another NICO server or operator has taken the host over, so this one does not change it.",
         DuplicateHost = "Another Machine refers to the same host, so NICO neither claims nor changes this one.",
         InvalidSpec = "The spec is invalid.",
     }
@@ -207,6 +208,8 @@ reasons! {
         NoBackupYet = "The first backup of etcd has not been taken yet.",
         BackupFailed = "The last backup of etcd has failed. It is retried.",
         BackupOverdue = "No backup of etcd has succeeded for twice `backup.interval`.",
+        RemovalNotApproved = "A change would remove a node with local volumes, or most machines of a role, and waits for `nico approve`.",
+        ManagedByAnotherServer = "Another NICO server or operator has taken a host over, so this one does not change the cluster.",
         Restoring = "An EtcdRestore is rebuilding the control plane.",
         Deleting = "The cluster is being deleted.",
         InternalError = "The operator encountered an unexpected state.",
@@ -230,7 +233,8 @@ reasons! {
         EtcdMemberInUse = "A MachineOperation would remove the etcd member of a machine that is still part of the cluster.",
         MaxUnavailable = "The number of unavailable workers has reached `rollout.maxUnavailableWorkers`.",
         VersionSkew = "A control plane node must be upgraded before a machine with a newer Kubernetes version can join.",
-        BackupFirst = "etcd has to be backed up before a control plane node gets a newer Kubernetes version.",
+        BackupFirst = "etcd has to be backed up before a control plane node gets a newer Kubernetes version, or leaves.",
+        RemovalNotApproved = "The cluster has `deletionProtection`, and the removal waits for `nico approve`.",
         OutsideWindow = "None of the windows in `rollout.maintenance` is open.",
         GateCheck = "One of `rollout.gates` is being checked, or `rollout.soakTime` has not passed yet.",
         GateClosed = "One of `rollout.gates` is closed.",
@@ -270,6 +274,7 @@ impl BlockerReason {
             | Self::EtcdMemberInUse
             | Self::VersionSkew
             | Self::BackupFirst
+            | Self::RemovalNotApproved
             | Self::OutsideWindow
             | Self::GateCheck
             | Self::GateClosed

@@ -77,15 +77,32 @@ pub(crate) fn label_selector(_: &mut SchemaGenerator) -> Schema {
     })
 }
 
-/// A Go duration such as `90s`, `5m` or `1h30m`.
+/// A duration such as `90s`, `1h30m` or `1d`.
 pub(crate) fn duration(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "type": "string",
-        "pattern": "^([0-9]+(\\.[0-9]+)?(ns|us|ms|s|m|h))+$",
+        "pattern": crate::duration::PATTERN,
     })
 }
 
 /// An integer of at least 1, or a percentage.
 pub(crate) fn number_or_percentage(_: &mut SchemaGenerator) -> Schema {
     json_schema!({"x-kubernetes-int-or-string": true})
+}
+
+/// Days of the week, each in full or in three letters, and also in lower case.
+pub(crate) fn days(_: &mut SchemaGenerator) -> Schema {
+    let days = [
+        "Monday",
+        "Tuesday",
+        "Wednesday",
+        "Thursday",
+        "Friday",
+        "Saturday",
+        "Sunday",
+    ];
+    let names = [days, days.map(|it| &it[..3])].concat();
+    let lowercase = names.iter().map(|it| it.to_lowercase());
+    let all = Vec::from_iter(names.iter().map(ToString::to_string).chain(lowercase));
+    json_schema!({"type": "array", "items": {"type": "string", "enum": all}})
 }

@@ -13,8 +13,9 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use jiff::Timestamp;
-use nico_sops::{Identity, Recipient};
+use nico_sops::Identity;
 use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 
 use crate::keys::Keys;
 use snapshot::Responses;
@@ -24,6 +25,7 @@ const FORMAT: u32 = 1;
 
 const MANIFEST: &str = "backup.json";
 const SNAPSHOT: &str = "snapshot.db";
+const CA_FILES: [&str; 2] = ["files/tls/server-ca.crt", "files/pki/ca.crt"];
 
 /// The most that a host may print before its snapshot, and the size limit of the manifest.
 const MAX_HEADER_BYTES: u64 = 4 << 20;
@@ -31,14 +33,32 @@ const MAX_HEADER_BYTES: u64 = 4 << 20;
 /// The description of a backup.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Manifest {
+pub struct Manifest {
     pub(crate) format: u32,
-    pub(crate) cluster: String,
-    pub(crate) time: Timestamp,
-    pub(crate) commit: Option<String>,
-    pub(crate) machines: Vec<String>,
-    pub(crate) distribution: Option<String>,
-    pub(crate) kubernetes_version: Option<String>,
+    /// The name of the cluster.
+    pub cluster: String,
+    /// The time of the snapshot.
+    pub time: Timestamp,
+    /// The last commit that every node ran.
+    pub commit: Option<String>,
+    /// The cluster's machines.
+    pub machines: Vec<String>,
+    /// The distribution, if NICO knows it.
+    pub distribution: Option<String>,
+    /// The version of Kubernetes.
+    pub kubernetes_version: Option<String>,
+    /// A hash of the cluster's CA, if the backup has it. It is computed from the files, so older backups have it too.
+    #[serde(skip)]
+    pub incarnation: Option<String>,
+}
+
+/// Derives an incarnation from something that identifies a cluster.
+pub(crate) fn incarnation(identity: &[u8]) -> String {
+    let hash = Sha256::digest(identity);
+    format!(
+        "{:08x}",
+        u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]])
+    )
 }
 
 /// Converts the output of the script `read_backup` into a backup, and completes the manifest from it.
@@ -51,15 +71,11 @@ pub(crate) fn write(
     let mut host = BufReader::new(host);
     manifest.format = FORMAT;
     let files = read_header(&mut host, &mut manifest)?;
+    let ca = files.iter().find(|(path, _)| CA_FILES.contains(&&**path));
+    manifest.incarnation = ca.map(|(_, data)| incarnation(data));
     let snapshot = Responses::start(host)?;
 
-    let recipients = keys
-        .identities
-        .iter()
-        .filter_map(|it| Recipient::parse(it.recipient()));
-    let recipients = Vec::from_iter(recipients);
-    let encryptor = age::Encryptor::with_recipients(recipients.iter().map(|it| it as _));
-    let mut archive = tar::Builder::new(encryptor.map_err(io::Error::other)?.wrap_output(output)?);
+    let mut archive = tar::Builder::new(keys.encrypt(output)?);
     let mut append = |path: &str, size: u64, data: &mut dyn Read| {
         let mut header = tar::Header::new_gnu();
         header.set_size(size);
@@ -114,8 +130,8 @@ pub(crate) fn decrypt<R: Read>(backup: R, keys: &Keys) -> io::Result<impl Read +
     let opened = age::Decryptor::new(backup).and_then(|it| it.decrypt(identities));
     opened.map_err(|error| match error {
         age::DecryptError::NoMatchingKeys => invalid(format!(
-            "it is encrypted with a key that is not in Secret {}",
-            keys.secret
+            "it is encrypted with a key that is not in {}",
+            keys.source
         )),
         age::DecryptError::Io(error) => explain(error),
         other => invalid(format!("it is truncated or damaged: {other}")),
@@ -129,6 +145,18 @@ pub(crate) fn verify(backup: impl Read, keys: &Keys) -> io::Result<Manifest> {
     // Only the last chunk shows that nothing was cut off.
     io::copy(&mut archive.into_inner(), &mut io::sink()).map_err(explain)?;
     Ok(manifest)
+}
+
+/// Reads a whole backup with the keys from a key file, and checks its encryption and the hash of its snapshot.
+///
+/// # Errors
+/// If no key decrypts the backup, or it is truncated or damaged.
+pub fn verify_file(backup: impl Read, identities: &[Identity]) -> io::Result<Manifest> {
+    let keys = Keys {
+        source: "the key file".to_owned(),
+        identities: identities.to_vec(),
+    };
+    verify(backup, &keys)
 }
 
 fn read_entries(archive: &mut tar::Archive<impl Read>) -> io::Result<Manifest> {
@@ -146,6 +174,10 @@ fn read_entries(archive: &mut tar::Archive<impl Read>) -> io::Result<Manifest> {
             return Err(invalid(format!("it has the unexpected entry {path:?}")));
         } else if path == MANIFEST {
             manifest = Some(serde_json::from_reader(entry.take(MAX_HEADER_BYTES))?);
+        } else if let Some(manifest) = manifest.as_mut().filter(|_| CA_FILES.contains(&&*path)) {
+            let mut certificate = vec![];
+            entry.take(MAX_HEADER_BYTES).read_to_end(&mut certificate)?;
+            manifest.incarnation = Some(incarnation(&certificate));
         } else if path == SNAPSHOT {
             snapshot::check_hash(entry.size(), entry)?;
             has_snapshot = true;

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::ListParams;
 use kube::core::{DeserializeGuard, NamespaceResourceScope};
-use kube::{Api, Resource, ResourceExt};
+use kube::{Api, Client, Resource, ResourceExt};
 use nico_api::{Machine, labels};
 use nico_cluster_plan::naming;
 use nico_cluster_plan::role::Role;
@@ -106,11 +106,6 @@ impl Environment {
         Ok(machines)
     }
 
-    pub(crate) async fn secret(&self, namespace: &str, name: &str) -> Result<Secret, Error> {
-        let secret = self.api::<Secret>(namespace).get_opt(name).await?;
-        secret.ok_or_else(|| Error::Failed(format!("Secret {name} does not exist")))
-    }
-
     /// Waits until no other reconcile does the same `work` for a cluster.
     pub(crate) async fn lock(
         &self,
@@ -144,6 +139,13 @@ impl Environment {
         };
         self.context.events.publish(object, event).await;
     }
+}
+
+pub(crate) async fn secret(client: &Client, namespace: &str, name: &str) -> Result<Secret, Error> {
+    let secret = Api::<Secret>::namespaced(client.clone(), namespace)
+        .get_opt(name)
+        .await?;
+    secret.ok_or_else(|| Error::Failed(format!("Secret {name} does not exist")))
 }
 
 /// Returns the text of a key, without the line break that an editor adds.

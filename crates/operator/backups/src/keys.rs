@@ -1,13 +1,15 @@
 //! The age keys of backups.
 
 use std::collections::BTreeMap;
+use std::io::{self, Write};
 
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::{ObjectMeta, PostParams};
+use kube::{Api, Client};
 use nico_api::etcd_backup::Storage;
-use nico_sops::{Identity, KeyKind};
+use nico_sops::{Identity, KeyKind, Recipient};
 
-use crate::environment::{Environment, text_of};
+use crate::environment::{secret, text_of};
 use crate::error::Error;
 
 /// The Secret for the clusters without `backup.keyRef`. It has no owner, because backups outlive their cluster.
@@ -16,13 +18,25 @@ const DEFAULT_SECRET: &str = "nico-backup-key";
 /// The keys in one Secret. A backup is encrypted to all of them.
 #[derive(Clone, Debug)]
 pub(crate) struct Keys {
-    pub(crate) secret: String,
+    /// The place of the keys, for messages.
+    pub(crate) source: String,
     pub(crate) identities: Vec<Identity>,
 }
 
 impl Keys {
+    /// Returns a writer that encrypts to all keys.
+    pub(crate) fn encrypt<W: Write>(&self, output: W) -> io::Result<age::stream::StreamWriter<W>> {
+        let recipients = self
+            .identities
+            .iter()
+            .filter_map(|it| Recipient::parse(it.recipient()));
+        let recipients = Vec::from_iter(recipients);
+        let encryptor = age::Encryptor::with_recipients(recipients.iter().map(|it| it as _));
+        encryptor.map_err(io::Error::other)?.wrap_output(output)
+    }
+
     pub(crate) async fn read(
-        environment: &Environment,
+        client: &Client,
         namespace: &str,
         storage: &Storage,
     ) -> Result<Self, Error> {
@@ -30,7 +44,7 @@ impl Keys {
             .key_ref
             .as_ref()
             .map_or(DEFAULT_SECRET, |it| &it.name);
-        let secret = environment.secret(namespace, name).await?;
+        let secret = secret(client, namespace, name).await?;
         let names = secret.data.iter().flat_map(BTreeMap::keys);
         let texts = names
             .filter(|it| it.ends_with(".agekey"))
@@ -42,18 +56,18 @@ impl Keys {
             )));
         }
         Ok(Self {
-            secret: name.to_owned(),
+            source: format!("Secret {name}"),
             identities,
         })
     }
 
     /// Like [`Self::read`], but creates the default Secret if it is missing.
     pub(crate) async fn read_or_create(
-        environment: &Environment,
+        client: &Client,
         namespace: &str,
         storage: &Storage,
     ) -> Result<Self, Error> {
-        let secrets = environment.api::<Secret>(namespace);
+        let secrets = Api::<Secret>::namespaced(client.clone(), namespace);
         if storage.key_ref.is_none() && secrets.get_opt(DEFAULT_SECRET).await?.is_none() {
             let key = Identity::generate(KeyKind::Classic).to_text();
             let secret = Secret {
@@ -69,6 +83,6 @@ impl Keys {
                 created => drop(created?),
             }
         }
-        Self::read(environment, namespace, storage).await
+        Self::read(client, namespace, storage).await
     }
 }

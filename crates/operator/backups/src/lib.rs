@@ -6,6 +6,7 @@
 //! - [`backup`]: takes backups, deletes old ones, and finds those that have lost their object
 //! - [`restore`]: rebuilds a control plane, and keeps the hosts with old data out of it
 //! - [`archive`]: the format of a backup; [`keys`]: its age keys; [`storage`]: a directory or S3
+//! - [`server_copy`]: the NICO server's own backup in a cluster's bucket
 //! - [`hosts`]: runs scripts on machines; [`controller`]: the watches
 
 mod archive;
@@ -16,7 +17,11 @@ mod error;
 mod hosts;
 mod keys;
 mod restore;
+mod server_copy;
 mod storage;
+mod stored;
 
+pub use archive::{Manifest, verify_file};
 pub use controller::run;
 pub use environment::Settings;
+pub use server_copy::store_server_backup;

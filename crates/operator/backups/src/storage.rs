@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::TryStreamExt;
+use kube::Client;
 use nico_api::etcd_backup::{S3, Storage};
 use nico_api::{EtcdBackupSpec, EtcdBackupStatus};
 use object_store::aws::AmazonS3Builder;
@@ -23,7 +24,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::task::spawn_blocking;
 use tokio_util::io::{StreamReader, SyncIoBridge};
 
-use crate::environment::{Environment, text_of};
+use crate::environment::{Environment, secret, text_of};
 use crate::error::Error;
 
 const BACKUP: &str = ".tar.age";
@@ -61,13 +62,7 @@ impl Repository {
         storage: &Storage,
     ) -> Result<Self, Error> {
         match (&storage.s3, &environment.directory) {
-            (Some(s3), _) => {
-                let name = &s3.credentials_ref.name;
-                let secret = environment.secret(namespace, name).await?;
-                let read = |key| text_of(&secret, key).ok_or_else(|| Error::Failed(format!("Secret {name} has no key {key}")));
-                let credentials = [read("AWS_ACCESS_KEY_ID")?, read("AWS_SECRET_ACCESS_KEY")?];
-                Self::in_bucket(s3, credentials, namespace, cluster)
-            }
+            (Some(s3), _) => Self::open_bucket(&environment.context.client, namespace, cluster, s3).await,
             (None, Some(directory)) => Self::in_directory(directory, namespace, cluster),
             (None, None) => Err(Error::Failed(
                 "the operator has no directory for backups; set spec.backup.s3, NICO_BACKUP_DIRECTORY, or the chart's \
@@ -75,6 +70,22 @@ impl Repository {
                     .to_owned(),
             )),
         }
+    }
+
+    pub(crate) async fn open_bucket(
+        client: &Client,
+        namespace: &str,
+        cluster: &str,
+        s3: &S3,
+    ) -> Result<Self, Error> {
+        let name = &s3.credentials_ref.name;
+        let secret = secret(client, namespace, name).await?;
+        let read = |key| {
+            text_of(&secret, key)
+                .ok_or_else(|| Error::Failed(format!("Secret {name} has no key {key}")))
+        };
+        let credentials = [read("AWS_ACCESS_KEY_ID")?, read("AWS_SECRET_ACCESS_KEY")?];
+        Self::in_bucket(s3, credentials, namespace, cluster)
     }
 
     fn in_directory(
@@ -236,11 +247,36 @@ impl Repository {
         serde_json::from_slice(&text).map_err(cannot(task))
     }
 
-    /// Returns the names of the backups that have both of their files.
-    pub(crate) async fn names(&self) -> Result<Vec<String>, Error> {
+    async fn paths(&self) -> Result<Vec<Path>, Error> {
         let files: Result<Vec<_>, _> = self.store.list(Some(&self.prefix)).try_collect().await;
         let files = files.map_err(cannot(format!("list {}/{}", self.root, self.prefix)))?;
-        let paths = Vec::from_iter(files.into_iter().map(|it| it.location));
+        Ok(files.into_iter().map(|it| it.location).collect())
+    }
+
+    /// Stores the file whose name is `series` followed by `end`, and keeps the last `keep` files of the series by name.
+    pub(crate) async fn put_in_series(
+        &self,
+        series: &str,
+        end: &str,
+        content: Vec<u8>,
+        keep: usize,
+    ) -> Result<(), Error> {
+        let path = self.path(series, end);
+        let stored = self.store.put(&path, content.into()).await;
+        stored.map_err(cannot(format!("write {}/{path}", self.root)))?;
+        let mut paths = self.paths().await?;
+        paths.retain(|it| it.filename().is_some_and(|it| it.starts_with(series)));
+        paths.sort();
+        for old in paths.iter().rev().skip(keep) {
+            let deleted = self.store.delete(old).await;
+            deleted.map_err(cannot(format!("delete {}/{old}", self.root)))?;
+        }
+        Ok(())
+    }
+
+    /// Returns the names of the backups that have both of their files.
+    pub(crate) async fn names(&self) -> Result<Vec<String>, Error> {
+        let paths = self.paths().await?;
         let names = paths
             .iter()
             .filter_map(|it| it.filename()?.strip_suffix(RECORD));

@@ -6,6 +6,7 @@ mod description;
 use k8s_openapi::jiff::Timestamp;
 use nico_api::names::MachineName;
 use nico_api::{EtcdBackup, MachineOperation, NixosConfiguration};
+use nico_distribution::Tokens;
 
 use crate::kubeconfig::Kubeconfig;
 use crate::observed::ObjectVersion;
@@ -21,6 +22,8 @@ pub enum Action {
     AddFinalizer,
     /// Removes the annotation of a rollback that is over, unless the cluster has changed since it was read.
     EndRollback,
+    /// Reduces the approved removals to those of these Machines, unless the cluster has changed since it was read.
+    KeepApprovals(Vec<String>),
     /// Adopts a NixosConfiguration that the cluster created before it was restored from a backup.
     Adopt {
         /// The NixosConfiguration.
@@ -53,6 +56,13 @@ pub enum Action {
     },
     /// Creates the join token Secret, unless it exists.
     CreateJoinToken,
+    /// Creates the join token Secret with the tokens that a host already has.
+    RecoverJoinToken {
+        /// The machine that has the tokens.
+        machine: MachineName,
+        /// The tokens.
+        tokens: Tokens,
+    },
     /// Recreates a deleted join token Secret from its copy.
     RestoreJoinToken {
         /// Name of the copy.
@@ -244,6 +254,13 @@ pub enum Action {
         name: String,
         /// The object's uid, so that a new object with the same name is not deleted.
         uid: String,
+    },
+    /// Withdraws the approval to remove a NixosConfiguration, so that a reset that has not begun does not begin.
+    StopReset {
+        /// The machine.
+        machine: MachineName,
+        /// Name of the NixosConfiguration.
+        name: String,
     },
     /// Annotates a Machine to record that its full installation has completed.
     MarkInstalled {

@@ -148,6 +148,7 @@ impl World {
                 machines: numbered.collect(),
                 unreadable_machines: BTreeMap::new(),
                 is_deleted_indirectly: false,
+                surveys: BTreeMap::new(),
                 other_clusters: vec![],
                 deleted_clusters: std::collections::BTreeSet::new(),
                 configurations: BTreeMap::new(),

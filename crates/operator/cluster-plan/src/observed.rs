@@ -18,7 +18,7 @@ use nico_api::{
     EtcdBackup, EtcdRestore, KubernetesCluster, Machine, MachineOperation, NixosConfiguration,
     condition, labels,
 };
-use nico_distribution::Inspection;
+use nico_distribution::{EarlierCluster, Inspection};
 
 use crate::kubeconfig::{Contents, Kubeconfig};
 use crate::naming;
@@ -26,7 +26,8 @@ use crate::role::Role;
 use crate::secrets::Secrets;
 
 pub use workload::{
-    Drain, Etcd, EtcdMember, EtcdObject, GateResult, Node, RECOVERED, StartingPod, View, Workload,
+    Drain, Etcd, EtcdMember, EtcdObject, GateResult, LocalVolume, Node, RECOVERED, StartingPod,
+    View, Workload,
 };
 
 pub use nico_drain::DrainedPod;
@@ -83,6 +84,8 @@ pub struct Observed {
     /// The state of Kubernetes on each [inspected worker](crate::plan::queries::workers_to_inspect)
     /// that responded.
     pub worker_inspections: BTreeMap<MachineName, Inspection>,
+    /// The traces of an earlier cluster on each [surveyed host](crate::plan::queries::hosts_to_survey), or the SSH error.
+    pub surveys: BTreeMap<MachineName, Result<EarlierCluster, String>>,
     /// The components of the machines that are [being checked](crate::plan::queries::machines_to_examine), or
     /// [about to be updated](crate::plan::Plan::to_examine).
     pub examinations: BTreeMap<MachineName, components::Examination>,
@@ -281,6 +284,13 @@ impl Observed {
         };
         configuration.is_removal_approved()
             || configuration.metadata.deletion_timestamp.is_some() && !is_owned()
+    }
+
+    /// If another NICO server has taken over one of the cluster's hosts, returns a message that names it.
+    pub(crate) fn other_server(&self) -> Option<&str> {
+        let machines = self.machines.values();
+        let mut claimed = machines.filter(|it| matches!(self.claim(it), Claim::Ours(_)));
+        claimed.find_map(|it| it.other_server())
     }
 
     /// Whether the last status reported the state of the workload cluster as unknown.

@@ -4,6 +4,7 @@
 //! - [`inventory`]: the snapshot indexed by machine; [`etcd`]: the etcd members
 //! - `assessment`: combines the following into the input of the rollout
 //! - [`selection`]: selects machines, claims and releases them; `leaving`: those that are no longer selected
+//! - `approval`: the removals that wait for a user; `takeover`: a running cluster of which NICO has no record
 //! - [`installation`]: decides whether a machine may be wiped
 //! - [`adoption`]: verifies the machines of a cluster that NICO did not create
 //! - [`cluster_init`]: the init node, and the join targets of the other machines
@@ -32,6 +33,7 @@
 mod actions;
 pub mod adoption;
 pub mod annotations;
+mod approval;
 mod assessment;
 pub mod attempt;
 mod backups;
@@ -77,6 +79,7 @@ pub mod rollout;
 mod secret_actions;
 pub mod selection;
 pub mod status;
+mod takeover;
 pub mod topology;
 mod version;
 pub mod window;
@@ -163,8 +166,18 @@ pub fn plan(observed: &Observed, intervals: &Intervals, now: Timestamp) -> Plan 
     }
     let assessment = assess(&inventory, now);
     let mut status = status::of(&inventory, &assessment, now);
+    if observed.other_server().is_some() {
+        return Plan {
+            actions: vec![],
+            to_examine: vec![],
+            requeue_after: intervals.ready,
+            status,
+        };
+    }
     let expiry = rollback::expiry(observed).filter(|_| has_finalizer(observed));
-    let mut actions = Vec::from_iter(expiry);
+    // Each of these two needs the cluster as it was read.
+    let mut actions =
+        Vec::from_iter(expiry.or_else(|| approval::expire(&inventory, &assessment.selection)));
     actions.extend(actions::of(&inventory, &assessment, now));
     if actions.is_empty() && !status.blockers.iter().any(queries::is_for_gate) {
         status.blockers.extend(gates_still_needed(observed, now));

@@ -12,6 +12,14 @@ pub enum Role {
 }
 
 impl Role {
+    /// The machines of the role, as a message calls them.
+    pub(crate) fn plural(self) -> &'static str {
+        match self {
+            Self::ControlPlane => "control plane nodes",
+            Self::Worker => "workers",
+        }
+    }
+
     /// The value of the label `nico.homystack.com/role`.
     pub const fn as_str(self) -> &'static str {
         match self {

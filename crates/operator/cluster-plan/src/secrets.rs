@@ -16,7 +16,7 @@ use nico_api::{KubernetesCluster, Machine, NixosConfiguration};
 
 pub use exposure::{Exposure, ROTATION_ADVICE};
 
-/// Whether a cluster's Secrets should have an owner reference: only while it is being deleted.
+/// Whether a cluster's Secrets should have an owner reference: only while its deletion resets its hosts.
 ///
 /// A restore from backup gives the cluster a new uid. With an owner reference to the old uid, Kubernetes
 /// would garbage-collect the Secrets, which NICO needs to manage the running cluster again. The controller
@@ -24,6 +24,8 @@ pub use exposure::{Exposure, ROTATION_ADVICE};
 /// someone removes the cluster's finalizer.
 pub fn have_owner(cluster: &KubernetesCluster) -> bool {
     cluster.metadata.deletion_timestamp.is_some()
+        && !cluster.is_protected()
+        && !cluster.is_deletion_paused()
 }
 
 /// The names of the copies that are delivered to machines, by the name of the original Secret.

@@ -47,6 +47,9 @@ pub enum ExecuteError {
         /// Name of the Secret.
         name: String,
     },
+    /// Another server has taken the cluster over since the last probe.
+    #[error("{0}")]
+    OtherServer(String),
     /// Too much time has passed since the disruption check.
     #[error("the permit has expired; repeating the disruption check")]
     PermitExpired,
@@ -80,7 +83,9 @@ impl Categorized for ExecuteError {
             Self::ClaimLost { .. } | Self::SecretChanged { .. } | Self::PermitExpired => {
                 Category::Conflict
             }
-            Self::NoWorkloadClient | Self::EvictionRefused { .. } => Category::Waiting,
+            Self::NoWorkloadClient | Self::OtherServer(_) | Self::EvictionRefused { .. } => {
+                Category::Waiting
+            }
             Self::NameTaken { .. } => Category::InvalidInput,
         }
     }
@@ -121,7 +126,16 @@ impl<'a> Executor<'a> {
             Action::AddFinalizer => self.set_finalizer(true).await,
             Action::RequestBackup(backup) => self.create_if_absent(&**backup).await,
             Action::RemoveFinalizer => self.set_finalizer(false).await,
-            Action::EndRollback => self.end_rollback().await,
+            Action::EndRollback => self.annotate_cluster(labels::ROLLBACK, None).await,
+            Action::KeepApprovals(machines) => {
+                let names = (!machines.is_empty()).then(|| machines.join(" "));
+                self.annotate_cluster(labels::APPROVED_REMOVALS, names)
+                    .await
+            }
+            Action::StopReset { name, .. } => {
+                self.annotate_configuration(name, labels::REMOVAL_APPROVED, None)
+                    .await
+            }
             Action::Adopt { orphan, ran } => self.adopt(orphan, *ran).await,
             Action::SetSecretOwner { secret, owned } => self.set_secret_owner(secret, *owned).await,
             Action::Claim {
@@ -130,7 +144,8 @@ impl<'a> Executor<'a> {
                 version,
             } => self.claim(machine, *role, version).await,
             Action::Release { machine, version } => self.release(machine, version).await,
-            Action::CreateJoinToken => self.create_join_token().await,
+            Action::CreateJoinToken => self.create_join_token(None).await,
+            Action::RecoverJoinToken { tokens, .. } => self.create_join_token(Some(tokens)).await,
             Action::RestoreJoinToken { copy } => self.restore_join_token(copy).await,
             Action::CopySecret { secret, copy } => self.copy_secret(secret, copy).await,
             Action::CreateConfiguration(configuration) => self.create(configuration).await,
@@ -234,13 +249,14 @@ impl<'a> Executor<'a> {
         Api::namespaced(self.client.clone(), &self.namespace)
     }
 
-    async fn end_rollback(&self) -> Result<(), ExecuteError> {
+    /// Sets or removes an annotation, unless the cluster has changed since it was observed.
+    async fn annotate_cluster(&self, key: &str, value: Option<String>) -> Result<(), ExecuteError> {
         let name = self.cluster.name_any();
         let patch = json!({"metadata": {
             "resourceVersion": self.cluster.resource_version(),
-            "annotations": {labels::ROLLBACK: null},
+            "annotations": {key: value},
         }});
-        let task = format!("end the rollback of KubernetesCluster {name}");
+        let task = format!("annotate KubernetesCluster {name}");
         patch_if_exists(&self.api::<KubernetesCluster>(), &name, &patch, task).await
     }
 

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use k8s_openapi::jiff::Timestamp;
 use nico_api::Machine;
 use nico_api::names::MachineName;
-use nico_distribution::{Inspection, script};
+use nico_distribution::{EarlierCluster, Inspection, script};
 use nico_runtime::causes::chain;
 
 use crate::kubeconfig::{Hosts, Script};
@@ -26,6 +26,7 @@ const FAILURE_THRESHOLD: Duration = Duration::from_secs(30);
 const MAX_WORKER_AGE: Duration = Duration::from_secs(15);
 
 static INSPECT: LazyLock<String> = LazyLock::new(script::inspect);
+static SURVEY: LazyLock<String> = LazyLock::new(script::read_earlier_cluster);
 
 type Outcome = Result<Inspection, String>;
 type Cache = BTreeMap<MachineName, Entry>;
@@ -198,8 +199,24 @@ impl Inspections {
     }
 }
 
+/// Adds the traces of an earlier cluster to a snapshot. They contain tokens, and are not cached.
+pub(crate) async fn survey(observed: &mut Observed, hosts: &dyn Hosts) {
+    let machines = &observed.machines;
+    let surveys = queries::hosts_to_survey(observed)
+        .into_iter()
+        .map(|name| async move {
+            let output = run(hosts, &machines[&name], Script(&SURVEY)).await;
+            (name, output.map(|it| EarlierCluster::parse(&it)))
+        });
+    observed.surveys = BTreeMap::from_iter(futures::future::join_all(surveys).await);
+}
+
 async fn inspect(hosts: &dyn Hosts, machine: &Machine) -> Outcome {
-    let output = hosts.run(machine, Script(&INSPECT)).await;
+    Inspection::parse(&run(hosts, machine, Script(&INSPECT)).await?).map_err(|error| chain(&error))
+}
+
+async fn run(hosts: &dyn Hosts, machine: &Machine, script: Script) -> Result<String, String> {
+    let output = hosts.run(machine, script).await;
     let output = output.map_err(|error| chain(&error))?;
     if output.status != 0 {
         let stderr = String::from_utf8_lossy(&output.stderr);
@@ -209,5 +226,5 @@ async fn inspect(hosts: &dyn Hosts, machine: &Machine) -> Outcome {
             stderr.trim()
         ));
     }
-    Inspection::parse(&String::from_utf8_lossy(&output.stdout)).map_err(|error| chain(&error))
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

@@ -32,7 +32,7 @@ use serde::de::DeserializeOwned;
 
 use crate::evaluations::Evaluations;
 use crate::examinations::{self, Examinations};
-use crate::inspections::Inspections;
+use crate::inspections::{self, Inspections};
 use crate::kubeconfig::Hosts;
 use crate::naming;
 use crate::observed::components::Examination;
@@ -137,12 +137,19 @@ impl Observer {
             return Ok(None);
         };
         let is_deleted = cluster.metadata.deletion_timestamp.is_some();
-        let (machines, unreadable_machines) = self.machines(namespace, &cluster).await?;
+        let is_deleted_indirectly = is_deleted && self.is_deleted_indirectly(namespace).await?;
+        // Such a deletion needs neither kind, and their CRDs may be gone already.
+        let ((machines, unreadable_machines), found) = match is_deleted_indirectly {
+            true => Default::default(),
+            false => (
+                self.machines(namespace, &cluster).await?,
+                self.configurations(namespace, &cluster).await?,
+            ),
+        };
         let secrets: Api<Secret> = Api::namespaced(self.client.clone(), namespace);
         let join_token = secret(&secrets, &naming::join_token(name)).await?;
         let kubeconfig = secret(&secrets, &naming::kubeconfig(name)).await?;
 
-        let found = self.configurations(namespace, &cluster).await?;
         let labeled = secrets::labeled(&secrets, &cluster).await?;
         let owners = found.iter().map(Resource::meta);
         let owners = owners.chain(labeled.iter().map(Resource::meta));
@@ -167,7 +174,8 @@ impl Observer {
         backups.sort_by_key(EtcdBackup::time);
 
         let mut observed = Observed {
-            is_deleted_indirectly: is_deleted && self.is_deleted_indirectly(namespace).await?,
+            is_deleted_indirectly,
+            surveys: BTreeMap::new(),
             orphans,
             misowned_secrets,
             other_clusters: self.other_clusters(namespace, &cluster),
@@ -209,6 +217,9 @@ impl Observer {
         if !is_deleted {
             observed.source = self.sources.resolve(&observed.cluster).await;
             observed.evaluation = self.evaluations.poll(&observed);
+            if let Some(hosts) = &self.hosts {
+                inspections::survey(&mut observed, hosts.as_ref()).await;
+            }
             if !observed.has_responded() {
                 observed.workload = queries::without_kubeconfig(&observed, now);
             }
@@ -320,6 +331,8 @@ impl Observer {
             kubeconfig: &text,
             version: &version,
             detail,
+            // A preview plans with another spec.
+            reads_volumes: self.hosts.is_none() || queries::may_need_approval(observed),
             skip: &observed.cluster.spec.rollout().drain.skip,
             distribution: observed
                 .cluster

@@ -137,6 +137,9 @@ impl Reconciler {
             Workload::Reachable(_) => self.observer.workloads.client(observed.uid()).await,
             Workload::NotQueried | Workload::Unreachable { .. } => None,
         };
+        if let Some(message) = self.other_server(observed, plan).await {
+            return Err(ExecuteError::OtherServer(message));
+        }
         let executor = Executor::new(&self.context.client, &observed.cluster, workload_cluster);
         for action in &plan.actions {
             tracing::debug!(namespace, cluster = name, ?action, "performing action");
@@ -157,6 +160,16 @@ impl Reconciler {
             }
         }
         Ok(())
+    }
+
+    /// Asks a control plane host before a Node is disrupted. That needs no SSH session, so nothing else would notice a
+    /// takeover before the next probe.
+    async fn other_server(&self, observed: &Observed, plan: &Plan) -> Option<String> {
+        let mut actions = plan.actions.iter();
+        actions.find(|it| matches!(it, Action::DrainNode { .. } | Action::DeleteNode { .. }))?;
+        let (name, _) = observed.inspections.iter().find(|(_, it)| it.is_ok())?;
+        let hosts = self.observer.hosts.as_ref()?;
+        hosts.other_server(&observed.machines[name]).await
     }
 
     async fn write_status(

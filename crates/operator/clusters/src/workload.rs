@@ -1,7 +1,7 @@
 //! Queries the API servers of workload clusters, and caches a client for each.
 //!
 //! - [`view`]: reads Nodes and Leases; [`drains`]: the Pods and volumes of drained Nodes; [`etcd`]: infers the etcd members
-//! - [`evicted`]: follows the workloads that a drain moves
+//! - [`evicted`]: follows the workloads that a drain moves; [`volumes`]: the volumes that exist on only one Node
 //! - [`k0s`]: the objects that k0s keeps for its controllers
 //! - [`contact`]: tracks how long a cluster has been reachable or unreachable
 
@@ -10,6 +10,7 @@ mod etcd;
 mod evicted;
 pub(crate) mod k0s;
 mod view;
+mod volumes;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -52,6 +53,8 @@ pub struct Query<'a> {
     pub version: &'a str,
     /// The amount of state to read.
     pub detail: Detail,
+    /// Whether to read the local volumes.
+    pub reads_volumes: bool,
     /// The Pods that drains skip.
     pub skip: &'a [PodSelection],
     /// The cluster's distribution, if it is known.

@@ -33,6 +33,8 @@ pub struct Inspection {
     /// Whether the host's system has files in `/etc/nico/kubernetes`. Such a system runs
     /// Kubernetes, even if `distribution` is `None`.
     pub has_hooks: bool,
+    /// The paths of the volumes that k3s keeps on the host, with or without a PersistentVolume.
+    pub volumes: Vec<String>,
 }
 
 /// The state of the systemd service that runs Kubernetes on a host.
@@ -139,6 +141,9 @@ impl Inspection {
             has_no_node: flag(output, "no-node"),
             version: line(output, "version", |version, _| Some(version.to_owned())).ok(),
             has_hooks: flag(output, "hooks"),
+            volumes: (output.lines().filter_map(|it| it.strip_prefix("volume: ")))
+                .map(str::to_owned)
+                .collect(),
         })
     }
 }

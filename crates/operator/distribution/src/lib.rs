@@ -6,12 +6,14 @@
 //! - [`script`]: the operations on a host
 //! - [`Inspection`]: the state of a host's own API server and etcd member
 //! - [`Survey`]: the same, and its progress in a restore
+//! - [`EarlierCluster`]: the tokens of a cluster that a new server takes over
 //! - [`Certificate`]: the certificates that a restart renews
 //! - [`JoinCredentials`]: the secrets that a control plane creates for a machine that joins
 
 mod certificates;
 mod credentials;
 mod distribution;
+mod earlier_cluster;
 mod etcd_answers;
 mod inspection;
 pub mod script;
@@ -20,5 +22,6 @@ mod survey;
 pub use certificates::Certificate;
 pub use credentials::{CredentialsError, JoinCredentials, JoinRole};
 pub use distribution::Distribution;
+pub use earlier_cluster::{EarlierCluster, Tokens};
 pub use inspection::{ApiServer, Inspection, LocalEtcd, ParseError, Service, says_needs_join};
 pub use survey::{Stage, Survey, token};

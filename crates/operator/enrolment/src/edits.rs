@@ -180,6 +180,30 @@ pub async fn annotate<K: Editable>(
     merge(api, name, patch).await
 }
 
+/// Adds machines to those whose removal from a protected cluster is approved.
+///
+/// # Errors
+/// If an API request fails.
+pub async fn approve_removals(
+    api: &Api<KubernetesCluster>,
+    cluster: &str,
+    machines: &[String],
+) -> Result<(), Error> {
+    let current = api.get_opt(cluster).await?;
+    if let Some(current) = current.filter(|it| it.spec.deletion_protection) {
+        let mut approved = current.approved_removals();
+        approved.extend(machines.iter().map(String::as_str));
+        annotate(
+            api,
+            cluster,
+            nico_api::labels::APPROVED_REMOVALS,
+            &Vec::from_iter(approved).join(" "),
+        )
+        .await?;
+    }
+    Ok(())
+}
+
 /// Removes an annotation that [`annotate`] has set.
 ///
 /// # Errors

@@ -29,12 +29,52 @@ impl Query {
                 "the status would reveal the content of Secrets".to_owned(),
             ));
         }
+        if let Some((field, advice)) = mistake(spec, &version) {
+            return Err((field, advice.to_owned()));
+        }
         let selector = Selector::try_from(spec.selector.clone().unwrap_or_default());
         Ok(Self {
             version,
             selector: selector.map_err(|error| ("selector", error.to_string()))?,
             predicate: Predicate::parse(&spec.expression).map_err(|error| ("expression", error))?,
         })
+    }
+}
+
+/// Finds a value that no object can match, and returns its field with advice.
+fn mistake(spec: &GateObjects, version: &GroupVersion) -> Option<(&'static str, &'static str)> {
+    let is_word = |text: &str| {
+        text.chars()
+            .all(|it| it.is_ascii_alphanumeric() || it == '-')
+    };
+    let is_lowercase = |text: &str| is_word(text) && text == text.to_lowercase();
+    if version.group.is_empty() && version.version != "v1"
+        || version.version.is_empty()
+        || !is_lowercase(&version.version)
+    {
+        Some((
+            "apiVersion",
+            "write the group and the version, such as apps/v1, or v1",
+        ))
+    } else if !is_word(&spec.kind) || is_lowercase(&spec.kind) {
+        Some(("kind", "write it as in a manifest, such as Deployment"))
+    } else if spec
+        .namespace
+        .as_deref()
+        .is_some_and(|it| !is_lowercase(it))
+    {
+        Some((
+            "namespace",
+            "name one namespace, or omit the field for all namespaces",
+        ))
+    } else if spec
+        .name
+        .as_ref()
+        .is_some_and(|it| it.is_empty() || it.contains(['*', '?', ',', '/', '$']))
+    {
+        Some(("name", "name one object, or use a selector for several"))
+    } else {
+        None
     }
 }
 

@@ -2,7 +2,7 @@
 //! server` except the controllers.
 //!
 //! - [`Server`]: the API server with RBAC, the CRDs and the web UI, stored in a [`DataDirectory`]
-//! - [`Backup`]: all objects and certificates in one file
+//! - [`Backup`]: all objects and certificates in one file; `automatic_backups`: when the server writes one
 //! - [`restore`]: pauses the operator after a restore, and resumes it
 //! - [`AgeKeys`]: encryption of the data directory and of backups
 //! - [`access`]: named kubeconfigs and their revocation; `audit`: the log of who did what
@@ -12,6 +12,7 @@
 
 pub mod access;
 mod audit;
+mod automatic_backups;
 mod backup;
 mod data_directory;
 mod encryption;

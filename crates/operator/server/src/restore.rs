@@ -5,12 +5,16 @@
 
 use jiff::Timestamp;
 use k8s_openapi::api::coordination::v1::Lease;
-use kube::api::{DeleteParams, ListParams, Patch, PatchParams};
+use kube::api::{ListParams, Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
-use nico_api::labels::{CLUSTER, PAUSED_AFTER_RESTORE, REPEAT_FULL_INSTALL};
+use nico_api::labels::{
+    ADOPTED, CLUSTER, CLUSTER_CONTROLLER, JOIN_TARGET, PAUSED_AFTER_RESTORE, REPEAT_FULL_INSTALL,
+    RESTORED,
+};
 use nico_api::operator::LEASE;
 use nico_api::{KubernetesCluster, NixosConfiguration};
 use nico_apiserver::storage::Stored;
+use nico_clusters::plan::configuration::without_user_fields;
 use nico_clusters::plan::readiness::has_run;
 use serde_json::{Value, json};
 
@@ -46,6 +50,8 @@ pub fn prepare(backup: &mut Backup) {
         if is_lease(entry) {
             change(entry, |lease| {
                 lease["metadata"]["annotations"][PAUSED_AFTER_RESTORE] = json!(created);
+                // The UID identifies a server to its hosts, and the original may still run.
+                lease["metadata"]["uid"] = json!(uuid::Uuid::new_v4().to_string());
                 lease["spec"] = json!({});
             });
         } else if entry.key.starts_with(CONFIGURATIONS) {
@@ -100,7 +106,7 @@ pub async fn resume(client: &Client) -> kube::Result<bool> {
     if !leases.is_empty() {
         let forgotten = nico_sync::forget_commits(client).await;
         forgotten.map_err(|error| kube::Error::Service(error.into()))?;
-        delete_stale_configurations(client).await?;
+        hold_configurations(client).await?;
     }
     for lease in &leases {
         let api = Api::<Lease>::namespaced(client.clone(), &lease.namespace().unwrap_or_default());
@@ -111,11 +117,10 @@ pub async fn resume(client: &Client) -> kube::Result<bool> {
     Ok(!leases.is_empty())
 }
 
-/// Deletes the NixosConfigurations of running clusters, without touching their hosts. The restored
-/// configurations pin the commit from the time of the backup, and would revert all machines to that commit
-/// at once. The cluster controller recreates them with `spec.hold` set, so that a machine that runs a
-/// different system is updated by a normal rollout.
-async fn delete_stale_configurations(client: &Client) -> kube::Result<()> {
+/// Puts the NixosConfigurations of running clusters on hold, without touching their hosts. They pin the commit from the
+/// time of the backup, and would revert all machines to it at once. A machine that runs another system than the desired one
+/// is then updated by a normal rollout, and one that is no longer needed leaves in the ordinary way.
+async fn hold_configurations(client: &Client) -> kube::Result<()> {
     let clusters = Api::<KubernetesCluster>::all(client.clone())
         .list(&ListParams::default())
         .await?;
@@ -139,18 +144,37 @@ async fn delete_stale_configurations(client: &Client) -> kube::Result<()> {
             .iter()
             .any(|owner| running.contains(&owner.uid));
         if is_member && has_run(&configuration) && !configuration.is_removal_approved() {
-            let (namespace, name) = (
-                configuration.namespace().unwrap_or_default(),
-                configuration.name_any(),
-            );
-            let api = Api::<NixosConfiguration>::namespaced(client.clone(), &namespace);
-            let remove_finalizers = Patch::Merge(json!({"metadata": {"finalizers": null}}));
-            api.patch(&name, &PatchParams::default(), &remove_finalizers)
-                .await?;
-            if configuration.metadata.deletion_timestamp.is_none() {
-                api.delete(&name, &DeleteParams::default()).await?;
-            }
+            hold(client, &configuration).await?;
         }
     }
     Ok(())
+}
+
+/// Leaves a configuration as the cluster would create it for a running machine of which it has no record.
+async fn hold(client: &Client, stale: &NixosConfiguration) -> kube::Result<()> {
+    let name = stale.name_any();
+    let mut held = NixosConfiguration::new(&name, without_user_fields(&stale.spec));
+    (held.spec.hold, held.spec.full_install) = (true, false);
+    held.metadata.labels.clone_from(&stale.metadata.labels);
+    held.metadata
+        .owner_references
+        .clone_from(&stale.metadata.owner_references);
+    let annotations = held.annotations_mut();
+    annotations.clone_from(stale.annotations());
+    annotations.retain(|key, _| [ADOPTED, JOIN_TARGET].contains(&&**key));
+    annotations.insert(RESTORED.to_owned(), "true".to_owned());
+    let api = Api::<NixosConfiguration>::namespaced(
+        client.clone(),
+        &stale.namespace().unwrap_or_default(),
+    );
+    api.patch(
+        &name,
+        &PatchParams::apply(CLUSTER_CONTROLLER).force(),
+        &Patch::Apply(held),
+    )
+    .await?;
+    let no_status = Patch::Merge(json!({"status": null}));
+    api.patch_status(&name, &PatchParams::default(), &no_status)
+        .await
+        .map(drop)
 }

@@ -1,6 +1,8 @@
-//! Starts and stops the API server, together with the CRDs, the web UI and the daily backups.
+//! Starts and stops the API server, together with the CRDs, the web UI and the automatic backups.
 
 use std::net::SocketAddr;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,9 +17,7 @@ use kube::config::KubeConfigOptions;
 use kube::runtime::conditions::is_crd_established;
 use kube::runtime::wait::await_condition;
 use kube::{Api, Client, Config, ResourceExt};
-use nico_apiserver::storage::Durable;
 use nico_apiserver::{Authorization, Cause};
-use nico_enrolment::preflight::invalid_rollout_fields;
 use nico_runtime::causes::chain;
 use nico_runtime::server_status::ServerStatus;
 use rustls::pki_types::CertificateDer;
@@ -27,7 +27,8 @@ use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
 
 use crate::access::{self, Caller, Gate, Manager, VIEWERS};
-use crate::backup::{Backup, sha256};
+use crate::automatic_backups::{self, BackupSource};
+use crate::backup::sha256;
 use crate::data_directory::DataDirectory;
 use crate::error::Error;
 use crate::kubeconfigs::SERVER;
@@ -58,13 +59,8 @@ pub struct Server {
     api: nico_apiserver::Server,
     client: Client,
     access: Arc<Manager>,
+    data: Arc<BackupSource>,
     tasks: JoinSet<()>,
-}
-
-/// The sources from which backups are created.
-struct BackupSource {
-    access: Arc<Manager>,
-    storage: Arc<Durable>,
 }
 
 impl Server {
@@ -89,7 +85,8 @@ impl Server {
             .storage(storage.clone())
             .authorization(Authorization::Rbac)
             .interceptor(gate.clone())
-            .validation(invalid_rollout)
+            .validation(invalid_fields)
+            .deletion_refusal(nico_validation::deletion_refusal)
             .event_ttl(EVENT_TTL)
             .certificates(directory.certificates())
             .server_certificate(directory.server_certificate());
@@ -151,7 +148,8 @@ impl Server {
         }
 
         let manager = access.clone();
-        tasks.spawn(back_up_daily(data));
+        tasks.spawn(automatic_backups::daily(data.clone()));
+        tasks.spawn(automatic_backups::after_changes(data.clone()));
         tasks.spawn(async move {
             let disk = monitor.watch_disk(manager.directory.path().to_owned(), storage.failure());
             tokio::join!(disk, manager.keep_saved());
@@ -160,6 +158,7 @@ impl Server {
             api,
             client,
             access,
+            data,
             tasks,
         })
     }
@@ -172,6 +171,24 @@ impl Server {
     /// Adds the problems that were found at startup to [`Self::status`].
     pub fn set_startup_warnings(&self, warnings: impl IntoIterator<Item = String>) {
         self.access.monitor.warn(Source::Startup, warnings);
+    }
+
+    /// Lets [`Self::status`] say whether the etcd backups in `directory` would be lost together with the server's disk.
+    pub fn set_etcd_backup_directory(&self, directory: &Path) {
+        let device = |path: &Path| Some(path.ancestors().find_map(|it| it.metadata().ok())?.dev());
+        let is_shared =
+            device(directory).is_none_or(|it| Some(it) == device(self.access.directory.path()));
+        self.access.monitor.set_has_local_backups(is_shared);
+    }
+
+    /// From now on, also stores the server's backup in the S3 bucket of a cluster.
+    pub fn back_up_to(&mut self, namespace: &str, cluster: &str) {
+        let clusters = Api::namespaced(self.client(), namespace);
+        self.tasks.spawn(automatic_backups::to_bucket(
+            self.data.clone(),
+            clusters,
+            cluster.to_owned(),
+        ));
     }
 
     /// Creates a single-use login link with full access.
@@ -220,14 +237,17 @@ async fn own_client(api: &nico_apiserver::Server, gate: &Gate) -> Result<Client,
     Ok(Client::try_from(config)?)
 }
 
-/// Returns the errors in a cluster's gates and windows that its CRD cannot express.
-fn invalid_rollout(object: &Value) -> Vec<Cause> {
+fn invalid_fields(object: &Value) -> Vec<Cause> {
     let cause = |(field, problem): (String, String)| {
         let problem = problem.trim_start_matches(&format!("{field} is "));
         let message = format!("Invalid value: {}", problem.trim_start_matches("invalid: "));
         Cause::new(field, "FieldValueInvalid", message)
     };
-    Vec::from_iter(invalid_rollout_fields(object).into_iter().map(cause))
+    Vec::from_iter(
+        nico_validation::invalid_fields(object)
+            .into_iter()
+            .map(cause),
+    )
 }
 
 async fn install_crds(client: &Client) -> Result<(), Error> {
@@ -280,48 +300,6 @@ async fn install_view_role(client: &Client) -> Result<(), Error> {
         .patch(VIEWERS, &apply, &Patch::Apply(binding))
         .await?;
     Ok(())
-}
-
-impl BackupSource {
-    async fn backup(&self) -> Result<Backup, Error> {
-        let mut backup = self.access.directory.backup_of(&*self.storage).await?;
-        // The list in memory also has the revocations that could not be stored.
-        backup.header.access = Some(self.access.registry.borrow().clone());
-        Ok(backup)
-    }
-}
-
-/// Writes one backup per day. Checks hourly, because a laptop can be asleep at any fixed time.
-async fn back_up_daily(data: Arc<BackupSource>) {
-    let monitor = &data.access.monitor;
-    let mut status = monitor.subscribe();
-    loop {
-        let (backup, directory) = (data.backup().await, data.access.directory.clone());
-        let written = tokio::task::spawn_blocking(move || {
-            let backup = backup?;
-            directory.save_backup(
-                "daily-",
-                &backup.created().strftime("%F").to_string(),
-                &backup,
-            )
-        });
-        let warning = written.await.ok().and_then(Result::err).map(|error| {
-            let warning = format!(
-                "cannot write the daily backup, retrying in an hour: {}",
-                chain(&error)
-            );
-            tracing::warn!("{warning}");
-            warning
-        });
-        monitor.warn(Source::DailyBackup, warning);
-        let recovery = async {
-            status.wait_for(|it| it.failure.is_some()).await.ok();
-            status.wait_for(|it| it.failure.is_none()).await.ok();
-        };
-        tokio::time::timeout(Duration::from_hours(1), recovery)
-            .await
-            .ok();
-    }
 }
 
 async fn download(

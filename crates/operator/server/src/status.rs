@@ -18,6 +18,8 @@ pub(crate) enum Source {
     Startup,
     Encryption,
     DailyBackup,
+    ChangeBackup,
+    Bucket,
     Access,
 }
 
@@ -31,6 +33,11 @@ pub(crate) struct Monitor {
 impl Monitor {
     pub(crate) fn subscribe(&self) -> watch::Receiver<ServerStatus> {
         self.status.subscribe()
+    }
+
+    pub(crate) fn set_has_local_backups(&self, has_them: bool) {
+        self.status
+            .send_modify(|it| it.has_local_backups = has_them);
     }
 
     /// Replaces the warnings from one source.

@@ -146,6 +146,26 @@ pub enum AccessError {
         /// The message of its condition `Duplicate`.
         message: String,
     },
+    /// Another server has taken the host over.
+    #[error(
+        "the NICO server at {address} took {machine} over at {time}, so this server does not change it"
+    )]
+    OtherServer {
+        /// The Machine.
+        machine: String,
+        /// The other server's address, as the host saw it.
+        address: String,
+        /// The time of the takeover.
+        time: String,
+    },
+    /// The host's list of servers, or the identity of this one, cannot be read.
+    #[error("cannot tell which server manages {machine}: {cause}")]
+    UnknownServer {
+        /// The Machine.
+        machine: String,
+        /// The error.
+        cause: String,
+    },
     /// No probe has compared the host with those of the other Machines yet.
     #[error("cannot change Machine {machine} before a probe has identified its host")]
     NotIdentified {
@@ -170,8 +190,10 @@ impl Categorized for AccessError {
         match self {
             Self::SecretNotFound { .. }
             | Self::KeyNotFound { .. }
+            | Self::OtherServer { .. }
             | Self::Duplicate { .. }
             | Self::NotIdentified { .. } => Category::Waiting,
+            Self::UnknownServer { .. } => Category::Transient,
             Self::PinnedOtherwise { .. } => Category::Conflict,
             Self::Api { source, .. } => source.category(),
             Self::NoAddress { .. }

@@ -30,6 +30,7 @@ mod observe;
 mod observed;
 mod patch;
 mod plan;
+mod renaming;
 mod repository;
 mod schemas;
 mod validation;

@@ -171,6 +171,17 @@ impl Observer {
                 format!("waiting for a push with manifests: commit {commit} has none in {path:?}");
             return Err(Failure::new(SyncReason::WaitingForPush, message));
         }
+        // Git has no empty directories, so the removal of the last Machine also removes the directory.
+        let inventory = sync.status.as_ref().map_or(&[][..], |it| &it.inventory);
+        let is_last = inventory.len() <= 1 && inventory.iter().all(|it| it.starts_with("Machine/"));
+        if files.is_empty() && !is_last {
+            let error = format!(
+                "{}: the directory is missing or has no manifests; if they have moved, run `nico sync enable --path DIRECTORY`; \
+                 to remove all objects, keep an empty .yaml file there",
+                sync.spec.path
+            );
+            return Err(Failure::invalid(commit, vec![error]));
+        }
         let manifests = manifests::read(files, Some(&inputs.keys)).map_err(|errors| {
             Failure::invalid(commit, errors.iter().map(ToString::to_string).collect())
         })?;

@@ -15,11 +15,11 @@ use nico_runtime::events::{Event, EventKind};
 use nico_terminal::text::{abridge, printable};
 use serde_json::json;
 
-use crate::flake_source;
 use crate::object::{self, Key, Kind, Objects};
 use crate::observed::{Change, Checked, Observed};
 use crate::patch::Write;
 use crate::repository::Failure;
+use crate::{flake_source, renaming};
 
 /// The maximum number of errors, of drifted objects and of their fields in the status.
 const MAX_LISTED: usize = 20;
@@ -193,6 +193,7 @@ impl Draft<'_> {
                 .map(|(_, name)| name),
         );
         let known = std::mem::take(&mut self.status.pending_removals);
+        self.status.renamed_clusters.clear();
         for (key, object) in live {
             if !is_managed(self.sync, object) || commit.inventory.contains(key) {
                 continue;
@@ -215,8 +216,10 @@ impl Draft<'_> {
                 );
                 continue;
             }
-            let key = key.to_string();
-            if !known.contains(&key) {
+            let (name, key) = (&key.name, key.to_string());
+            if let Some(new) = renaming::new_name(object, commit) {
+                self.status.renamed_clusters.insert(name.clone(), new);
+            } else if !known.contains(&key) {
                 let command = self.sync.removal_command(&key);
                 let note = format!(
                     "{key} was removed from Git and is not deleted until you run `{command}`"

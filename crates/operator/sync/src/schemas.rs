@@ -75,10 +75,10 @@ fn problems(schema: &Schema, object: &Value) -> Vec<Problem> {
         !it.message
             .contains("some validation rules were not checked")
     });
+    let invalid = invalid_fields(&object);
+    let causes = causes.filter(|it| invalid.iter().all(|(field, _)| *field != it.field));
     problems.extend(causes.map(|it| (it.field.clone(), it.to_string())));
-    if problems.is_empty() {
-        problems = invalid_fields(&object);
-    }
+    problems.extend(invalid);
     problems
 }
 
@@ -111,7 +111,7 @@ mod tests {
             ),
             (
                 "reboot: Sometimes",
-                "a.yaml:7: KubernetesCluster/home: spec.rollout.reboot: Unsupported value",
+                "a.yaml:7: KubernetesCluster/home: spec.rollout.reboot is \"Sometimes\"; write one of",
             ),
         ] {
             let text = format!(

@@ -167,7 +167,14 @@ pub async fn restore_a_deleted_cluster(cluster: &mut Cluster<'_>) -> Result<()> 
             .await
             .is_err()
     );
-    cluster.nico(&["etcd", "backups"]).await?;
+    cluster.nico(&["etcd", "backup", "home"]).await?;
+    let plan = cluster
+        .nico(&["etcd", "restore", "home", "--dry-run"])
+        .await?;
+    ensure!(
+        plan.contains("is of a new cluster named home") && plan.contains(&last.name_any()),
+        "{plan}"
+    );
     cluster
         .nico(&["etcd", "restore", "home", &last.name_any(), "--yes"])
         .await?;

@@ -135,7 +135,13 @@ fn merged(
 ) -> Result<Value, Status> {
     let kind = &scope.kind;
     let force = patch.options.force == Some(true);
-    let merged = managed_fields::apply(kind, live, applied, writer, force)?;
+    let merged = managed_fields::apply(kind, live, applied, writer, force).map_err(|status| {
+        // A wrong type fails the merge, before any validation.
+        match (scope.api.validation)(applied) {
+            causes if causes.is_empty() || !status.code.is_server_error() => status,
+            causes => Status::invalid(kind.kind_name(), name, causes),
+        }
+    })?;
     tell_repeated_keys(scope, patch)?;
     let uid = merged["metadata"]["uid"].as_str().unwrap_or_default();
     if live.is_none() && !uid.is_empty() {

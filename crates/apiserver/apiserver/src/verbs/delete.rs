@@ -36,6 +36,12 @@ pub async fn delete(scope: &Scope<'_>, name: &str) -> Result<Answer, Status> {
         let why = "this is a system priority class and cannot be deleted";
         return Err(Status::forbidden(scope.kind.resource_name(), name, why));
     }
+    if scope.kind.custom().is_some()
+        && let Some(stored) = scope.api.storage.get(&scope.key(name)).await?
+        && let Some(why) = (scope.api.deletion_refusal)(&codec::decode(&scope.kind, &stored)?)
+    {
+        return Err(Status::forbidden(scope.kind.resource_name(), name, &why));
+    }
     let value = delete_object(scope.api, &scope.kind, scope.namespace(), name, &options).await?;
     warn(scope, &options);
     let is_marked = !value["metadata"]["deletionTimestamp"].is_null();

@@ -332,10 +332,15 @@ fn judge(api: &Api, kind: &Kind, new: &Value, update: Option<(&Value, Option<&st
     if let Some(scale) = kind.custom().and_then(|custom| custom.scale.as_ref()) {
         causes.extend(objects::validate_scale(scale, new, status_only));
     }
-    if causes.is_empty() && kind.custom().is_some() && !status_only {
+    if kind.custom().is_some() && !status_only {
         let stored = old.map(api.validation).unwrap_or_default();
-        causes = (api.validation)(new);
-        causes.retain(|it| !stored.contains(it));
+        for cause in (api.validation)(new)
+            .into_iter()
+            .filter(|it| !stored.contains(it))
+        {
+            causes.retain(|it| it.field != cause.field);
+            causes.push(cause);
+        }
     }
     Judgement { causes, tolerated }
 }

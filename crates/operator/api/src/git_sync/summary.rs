@@ -78,6 +78,10 @@ impl GitSync {
             format!("the installed system on Machine {machine} would be erased; confirm with `{command}`")
         }));
         details.extend(status.pending_removals.iter().map(|object| {
+            let cluster = object.strip_prefix("KubernetesCluster/");
+            if let Some((old, new)) = cluster.and_then(|it| status.renamed_clusters.get_key_value(it)) {
+                return format!("cluster {old} is named {new} in Git, but a cluster cannot be renamed; revert the commit");
+            }
             let (delete, keep) = (
                 self.removal_command(object),
                 self.command(&format!("sync release {object}")),

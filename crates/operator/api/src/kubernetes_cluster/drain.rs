@@ -14,6 +14,7 @@ pub struct Drain {
     pub enabled: bool,
     /// Maximum duration of a drain.
     #[serde(default = "default_drain_timeout")]
+    #[serde(deserialize_with = "crate::duration::deserialize")]
     #[schemars(schema_with = "crate::schema::duration")]
     pub timeout: Duration,
     /// Action to take when a drain exceeds its timeout. `Fail` stops the rollout, unless only volumes remain. `Wait`

@@ -24,6 +24,7 @@ pub struct Gate {
     /// Maximum time for which the gate may be closed after the change of a node. Before a change, NICO waits
     /// without a limit.
     #[serde(default = "default_timeout")]
+    #[serde(deserialize_with = "crate::duration::deserialize")]
     #[schemars(schema_with = "crate::schema::duration")]
     pub timeout: Duration,
 }

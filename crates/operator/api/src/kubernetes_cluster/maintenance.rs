@@ -24,6 +24,7 @@ pub struct Maintenance {
 pub struct Window {
     /// Days on which the window opens. Defaults to every day.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "crate::schema::days")]
     pub days: Vec<Day>,
     /// Time at which the window opens, such as `22:00`.
     #[schemars(pattern("^([01]?[0-9]|2[0-3]):[0-5][0-9]$"))]
@@ -37,12 +38,19 @@ pub struct Window {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[expect(missing_docs, reason = "the names describe the variants")]
 pub enum Day {
+    #[serde(alias = "monday", alias = "Mon", alias = "mon")]
     Monday,
+    #[serde(alias = "tuesday", alias = "Tue", alias = "tue")]
     Tuesday,
+    #[serde(alias = "wednesday", alias = "Wed", alias = "wed")]
     Wednesday,
+    #[serde(alias = "thursday", alias = "Thu", alias = "thu")]
     Thursday,
+    #[serde(alias = "friday", alias = "Fri", alias = "fri")]
     Friday,
+    #[serde(alias = "saturday", alias = "Sat", alias = "sat")]
     Saturday,
+    #[serde(alias = "sunday", alias = "Sun", alias = "sun")]
     Sunday,
 }
 

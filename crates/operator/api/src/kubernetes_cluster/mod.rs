@@ -4,6 +4,7 @@ mod drain;
 mod gates;
 mod history;
 mod maintenance;
+mod protection;
 mod restart;
 mod spec;
 mod status;
@@ -16,6 +17,7 @@ pub use drain::{Drain, DrainTimeoutPolicy, PodSelection};
 pub use gates::{Gate, GateJob, GateObjects};
 pub use history::{HistoryEntry, HistoryResult, Rollback};
 pub use maintenance::{Day, Maintenance, MaintenanceScope, Override, Window};
+pub use protection::PendingRemoval;
 pub use restart::{Before, CertificateStatus, RestartFailure, RestartRequest, RestartStatus};
 pub use spec::{
     Endpoint, FailurePolicy, Flux, InstallMode, KubernetesCluster, KubernetesClusterSpec, Plane,

@@ -90,7 +90,9 @@ use crate::references::LocalReference;
     validation = Rule::new("!has(self.adopted) || !self.adopted || (self.installMode == 'Never' && self.secretDelivery == 'Host' && has(self.deliverSshKey) && !self.deliverSshKey)")
         .message("an adopted cluster requires installMode: Never, secretDelivery: Host and deliverSshKey: false"),
     validation = Rule::new("!has(self.adopted) || !self.adopted || (!has(self.controlPlane.machineSelector) && (!has(self.dataPlane) || !has(self.dataPlane.machineSelector)))")
-        .message("an adopted cluster must list its machines by name, without machineSelector")
+        .message("an adopted cluster must list its machines by name, without machineSelector"),
+    validation = Rule::new("has(self.deletionProtection) || !has(oldSelf.deletionProtection) || !oldSelf.deletionProtection || (self.controlPlane == oldSelf.controlPlane && (!has(oldSelf.dataPlane) || (has(self.dataPlane) && self.dataPlane == oldSelf.dataPlane)))")
+        .message("this change loses deletionProtection and also changes the machines; keep the field, or set it to false")
 )]
 #[serde(rename_all = "camelCase")]
 pub struct KubernetesClusterSpec {
@@ -159,6 +161,10 @@ pub struct KubernetesClusterSpec {
     /// This field cannot be changed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub adopted: bool,
+    /// Protects the cluster's data. Only `nico delete` resets the hosts. The removal of a node with local
+    /// volumes, or of most machines of a role, waits for `nico approve`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub deletion_protection: bool,
     /// Pauses the rollout. Updates in progress are completed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub paused: bool,
@@ -275,12 +281,14 @@ pub struct RolloutStrategy {
     pub drain: Drain,
     /// Maximum time for a node to become Ready after its update.
     #[serde(default = "default_node_ready_timeout")]
+    #[serde(deserialize_with = "crate::duration::deserialize")]
     #[schemars(schema_with = "crate::schema::duration")]
     pub node_ready_timeout: Duration,
     /// Minimum time for which a node must stay healthy after its update before it counts as
     /// updated. The period starts when the node's kubelet has renewed its Lease, and can extend
     /// beyond `nodeReadyTimeout`.
     #[serde(default = "default_min_healthy_time")]
+    #[serde(deserialize_with = "crate::duration::deserialize")]
     #[schemars(schema_with = "crate::schema::duration")]
     pub min_healthy_time: Duration,
     /// Components that the health check does not compare: a DaemonSet or static Pod as `NAMESPACE/NAME`, a
@@ -294,6 +302,7 @@ pub struct RolloutStrategy {
     pub gates: Vec<Gate>,
     /// Time for which a node must serve again after its change, with all gates open, before the next node begins.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "crate::duration::deserialize_option")]
     #[schemars(schema_with = "crate::schema::duration")]
     pub soak_time: Option<Duration>,
     /// Action to take when the update of a node fails. `RollBackNode` rolls the node back to the

@@ -8,6 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::history::{HistoryEntry, Rollback};
+use super::protection::PendingRemoval;
 use super::restart::{CertificateStatus, RestartStatus};
 use super::spec::RolloutOrder;
 use crate::etcd_backup::LastBackup;
@@ -78,6 +79,9 @@ pub struct KubernetesClusterStatus {
     /// Blockers that currently delay updates, reboots, removals and joins.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub blockers: Vec<BlockerStatus>,
+    /// Removals that wait for `nico approve`. No other change starts in the meantime.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pending_removals: Vec<PendingRemoval>,
     /// The Kubernetes distribution detected on the control plane nodes: `k3s`, `rke2`, `k0s`,
     /// `kubeadm`, or `unknown` for any other.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -9,7 +9,7 @@ use super::*;
 
 fn keys() -> Keys {
     Keys {
-        secret: "the-key".to_owned(),
+        source: "Secret the-key".to_owned(),
         identities: vec![Identity::generate(KeyKind::Classic)],
     }
 }
@@ -45,6 +45,21 @@ fn backup(output: &[u8], keys: &Keys) -> io::Result<Vec<u8>> {
 
 fn good_backup(keys: &Keys) -> Vec<u8> {
     backup(&output(&database(), &Sha256::digest(database())), keys).unwrap()
+}
+
+#[test]
+fn the_incarnation_follows_from_the_ca() {
+    let keys = keys();
+    let of = |file: &str| {
+        let rest = output(&database(), &Sha256::digest(database()));
+        let host = [format!("backup-file: {file}\n").as_bytes(), &rest].concat();
+        let mut file = vec![];
+        let written = write(&host[..], &mut file, &keys, Manifest::default()).unwrap();
+        assert_eq!(verify(&file[..], &keys).unwrap(), written);
+        written.incarnation.unwrap()
+    };
+    assert_eq!(of("tls/server-ca.crt b2xk"), of("pki/ca.crt b2xk"));
+    assert_ne!(of("pki/ca.crt b2xk"), of("pki/ca.crt bmV3"));
 }
 
 #[test]

@@ -18,6 +18,7 @@ use super::{STORAGE_LOCK, report, retention};
 use crate::environment::Environment;
 use crate::error::Error;
 use crate::storage::{Record, Repository};
+use crate::stored::verify;
 
 /// Time limit for listing the storage of one cluster.
 const TIMEOUT: Duration = Duration::from_mins(2);
@@ -60,15 +61,43 @@ async fn backups_of(
     Ok(all)
 }
 
+/// Whether an earlier release has taken the backup. One of an unknown distribution has no CA to read.
+fn lacks_incarnation(backup: &EtcdBackup) -> bool {
+    backup.is_good()
+        && backup.incarnation().is_none()
+        && backup.status.iter().any(|it| it.distribution.is_some())
+}
+
+async fn add_incarnation(environment: &Environment, backup: &mut EtcdBackup) -> Result<(), Error> {
+    let manifest = verify(
+        environment,
+        &backup.namespace().unwrap_or_default(),
+        &backup.name_any(),
+    )
+    .await?;
+    let status = EtcdBackupStatus {
+        incarnation: manifest.incarnation,
+        ..backup.status.clone().unwrap_or_default()
+    };
+    report(environment, backup, &status).await?;
+    backup.status = Some(status);
+    Ok(())
+}
+
 /// Deletes the files and the objects of the backups that retention does not keep.
 pub(super) async fn delete_expired(
     environment: &Environment,
     cluster: &KubernetesCluster,
 ) -> Result<(), Error> {
-    let (namespace, backups) = (
+    let (namespace, mut backups) = (
         cluster.namespace().unwrap_or_default(),
         backups_of(environment, cluster).await?,
     );
+    for backup in backups.iter_mut().filter(|it| lacks_incarnation(it)) {
+        if let Err(error) = add_incarnation(environment, backup).await {
+            tracing::debug!(%error, "cannot determine the incarnation of a backup");
+        }
+    }
     let keep = cluster.spec.backup.clone().unwrap_or_default().keep;
     let restores = environment.list(&namespace, &ListParams::default()).await?;
     let mut result = Ok(());

@@ -10,7 +10,8 @@ const FAILURES: usize = 3;
 
 /// Returns the backups to delete. The newest `keep` good ones of each trigger stay, and always at least one, so that a
 /// schedule never displaces the backup from before an upgrade, and failures never displace a good backup. A backup
-/// that a restore still needs stays too.
+/// that a restore still needs stays too. Each incarnation is counted separately, so that a new, empty cluster never
+/// displaces the backups of the one whose name it has.
 pub(super) fn expired<'a>(
     backups: &'a [EtcdBackup],
     keep: i32,
@@ -21,8 +22,8 @@ pub(super) fn expired<'a>(
         Vec::from_iter(unfinished.filter_map(|it| Some(&it.spec.backup_ref.as_ref()?.name)));
     let mut finished = Vec::from_iter(backups.iter().filter(|it| it.is_finished()));
     finished.sort_by_key(|it| Reverse((it.time(), it.name_any())));
-    let kind = |it: &EtcdBackup| it.is_good().then_some(it.spec.trigger);
-    let is_expired = |index: usize, backup: &EtcdBackup| {
+    let kind = |it: &'a EtcdBackup| it.is_good().then(|| (it.spec.trigger, it.incarnation()));
+    let is_expired = |index: usize, backup: &'a EtcdBackup| {
         let newer = finished[..index]
             .iter()
             .filter(|it| kind(it) == kind(backup));
@@ -50,7 +51,7 @@ mod tests {
     use super::*;
 
     /// A letter for each backup, oldest first: `s` scheduled, `u` before an upgrade, `f` failed, `r` running,
-    /// `n` scheduled and needed by a restore.
+    /// `n` scheduled and needed by a restore, `o` scheduled for another incarnation.
     fn remaining(letters: &str, keep: i32) -> String {
         let backup = |(second, letter): (i64, char)| {
             let mut backup = EtcdBackup::default();
@@ -61,6 +62,7 @@ mod tests {
                 Trigger::Schedule
             };
             let status = backup.status.get_or_insert_default();
+            status.incarnation = (letter == 'o').then(|| "other".to_owned());
             status.started_at = Some(Time(Timestamp::from_second(second).unwrap()));
             status.phase = Some(match letter {
                 'f' => OperationPhase::Failed,
@@ -83,6 +85,8 @@ mod tests {
     fn the_last_good_backup_is_never_deleted() {
         for (before, keep, after) in [
             ("ssss", 2, "--ss"),
+            ("oosss", 2, "oo-ss"),
+            ("ssooo", 2, "ss-oo"),
             ("usss", 1, "u--s"),
             ("sfffff", 1, "s--fff"),
             ("ssr", 1, "-sr"),

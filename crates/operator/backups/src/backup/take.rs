@@ -34,7 +34,7 @@ pub(super) async fn take(
     if let Some(record) = repository.record(&name).await? {
         return Ok(status_of(record, &name, &repository, storage));
     }
-    let keys = Keys::read_or_create(environment, &namespace, &storage).await?;
+    let keys = Keys::read_or_create(&environment.context.client, &namespace, &storage).await?;
     let status = cluster.status.clone().unwrap_or_default();
     let manifest = Manifest {
         cluster: cluster.name_any(),
@@ -68,6 +68,9 @@ pub(super) async fn take(
             distribution: manifest.distribution,
             kubernetes_version: manifest.kubernetes_version,
             commit: manifest.commit,
+            incarnation: manifest
+                .incarnation
+                .or(cluster.uid().map(|it| archive::incarnation(it.as_bytes()))),
             storage,
             ..started
         };

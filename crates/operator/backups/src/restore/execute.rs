@@ -15,13 +15,14 @@ use nico_runtime::{finalizers, status};
 use serde_json::json;
 use tokio_util::io::SyncIoBridge;
 
-use super::observe::{Objects, open_backup};
+use super::observe::Objects;
 use super::plan::Action;
 use super::{guard, reconnect};
 use crate::archive;
 use crate::environment::Environment;
 use crate::error::Error;
 use crate::storage::PIPE_BYTES;
+use crate::stored::open_backup;
 
 /// Performs the actions of one plan.
 pub(super) struct Executor<'a> {

@@ -11,11 +11,9 @@ use nico_cluster_plan::role::Role;
 
 use super::proposal::Host;
 use super::{guard, plan};
-use crate::archive::{self, Manifest};
 use crate::environment::Environment;
 use crate::error::Error;
-use crate::keys::Keys;
-use crate::storage::Repository;
+use crate::stored::verify;
 
 /// The objects that the actions of a restore change.
 pub(super) struct Objects {
@@ -68,6 +66,15 @@ pub(super) async fn restore(
         }
         _ => None,
     };
+    let warning = match (&backup, &manifest) {
+        (Some(chosen), Some(Ok(_))) => {
+            let mut all: Vec<EtcdBackup> =
+                environment.list(&namespace, &ListParams::default()).await?;
+            all.retain(|it| it.spec.cluster_ref.name == *name);
+            super::proposal::earlier_incarnation(&all, chosen)
+        }
+        _ => None,
+    };
     let answer = state.restore.filter(|it| it.name == restore.name_any());
     // A host that is off delays each decision, so only the hosts that matter are asked.
     let matters = |machine: &Machine| match status.step {
@@ -115,6 +122,7 @@ pub(super) async fn restore(
         status,
         backup,
         manifest,
+        warning,
         canceled,
         answer,
         hosts,
@@ -127,42 +135,6 @@ pub(super) async fn restore(
             control_plane,
         },
     ))
-}
-
-/// Returns the storage and the keys of a successful backup, which may be one of another cluster.
-pub(super) async fn open_backup(
-    environment: &Environment,
-    namespace: &str,
-    name: &str,
-) -> Result<(Repository, Keys), Error> {
-    let backup = environment
-        .api::<EtcdBackup>(namespace)
-        .get_opt(name)
-        .await?;
-    let Some(backup) = backup.filter(EtcdBackup::is_good) else {
-        return Err(Error::Failed(format!(
-            "there is no successful backup {name}; see `nico etcd backups`"
-        )));
-    };
-    let storage = backup.status.unwrap_or_default().storage;
-    let repository = Repository::open(
-        environment,
-        namespace,
-        &backup.spec.cluster_ref.name,
-        &storage,
-    )
-    .await?;
-    Ok((
-        repository,
-        Keys::read(environment, namespace, &storage).await?,
-    ))
-}
-
-async fn verify(environment: &Environment, namespace: &str, name: &str) -> Result<Manifest, Error> {
-    let (repository, keys) = open_backup(environment, namespace, name).await?;
-    repository
-        .read(name, move |file| archive::verify(file, &keys))
-        .await
 }
 
 pub(super) async fn marked(

@@ -28,6 +28,8 @@ pub(super) struct Observed {
     pub(super) backup: Option<String>,
     /// The result of reading the whole backup, before there is a plan.
     pub(super) manifest: Option<Result<Manifest, String>>,
+    /// The reason why the user may mean another backup.
+    pub(super) warning: Option<String>,
     /// The machine that the user has chosen.
     pub(super) machine: Option<String>,
     pub(super) is_approved: bool,
@@ -211,6 +213,7 @@ impl Planner<'_> {
                 (it.phase, it.step) = (Some(OperationPhase::Pending), Some(RestoreStep::Planned));
                 it.message = Some("waiting for approval".to_owned());
                 it.plan = proposal::describe(hosts, &choice, backup.as_deref().zip(manifest));
+                it.plan.extend(self.observed.warning.clone());
                 it.distribution = Some(choice.distribution.to_string());
                 it.machine = Some(choice.machine);
                 it.kubernetes_version = manifest.and_then(|it| it.kubernetes_version.clone());

@@ -1,5 +1,7 @@
 //! Chooses the node around which a control plane is rebuilt, and words the plan.
 
+use kube::ResourceExt;
+use nico_api::EtcdBackup;
 use nico_api::etcd_restore::Mark;
 use nico_distribution::{Distribution, LocalEtcd, Survey};
 
@@ -188,6 +190,28 @@ pub(super) fn problem(
     });
     let skew = skew.map(|(runs, backup)| format!("it has Kubernetes {runs}, which cannot open a backup from {backup}; deploy the backup's commit first"));
     skew.or_else(|| host.problem.clone())
+}
+
+/// Warns if the chosen backup is one of a cluster that has replaced another of the same name, and so may be empty.
+pub(super) fn earlier_incarnation(backups: &[EtcdBackup], chosen: &str) -> Option<String> {
+    let chosen = backups.iter().find(|it| it.name_any() == chosen)?;
+    let (own, others): (Vec<_>, Vec<_>) = (backups.iter().filter(|it| it.is_good()))
+        .partition(|it| it.incarnation() == chosen.incarnation());
+    let first = own.iter().map(|it| it.time()).min()?;
+    let last = others
+        .into_iter()
+        .filter(|it| it.time() <= first)
+        .max_by_key(|it| it.time())?;
+    let (name, cluster) = (last.name_any(), &chosen.spec.cluster_ref.name);
+    let verb = if last.incarnation().and(chosen.incarnation()).is_some() {
+        "is"
+    } else {
+        "may be"
+    };
+    Some(format!(
+        "Warning: this backup {verb} of a new cluster named {cluster}. For the data of the earlier one, run `nico etcd restore \
+         {cluster} {name}`."
+    ))
 }
 
 /// Words what will happen and what is lost. `backup` is absent in a recovery.

@@ -39,6 +39,21 @@ impl Action {
                 "end the rollback".to_owned(),
                 "a newer commit has arrived".to_owned(),
             ),
+            Self::KeepApprovals(_) => step(
+                None,
+                "forget the approval of a removal".to_owned(),
+                "the machine has left, or is no longer leaving".to_owned(),
+            ),
+            Self::StopReset { machine, .. } => step(
+                Some(machine),
+                format!("stop the reset of {machine}"),
+                "the deletion of the cluster is not confirmed".to_owned(),
+            ),
+            Self::RecoverJoinToken { machine, .. } => step(
+                Some(machine),
+                format!("create Secret {} with the token of {machine}", naming::join_token(cluster)),
+                "the host has the data of a cluster".to_owned(),
+            ),
             Self::Adopt { orphan, .. } => step(
                 None,
                 format!("adopt NixosConfiguration {}", orphan.name),
@@ -124,6 +139,7 @@ impl Action {
                 "back up etcd".to_owned(),
                 match backup.spec.trigger {
                     Trigger::Upgrade => "Kubernetes is about to be upgraded",
+                    Trigger::Removal => "a control plane node is about to leave",
                     Trigger::Deletion => "the cluster is being deleted",
                     Trigger::Schedule | Trigger::Manual => "backup.interval has passed",
                 }

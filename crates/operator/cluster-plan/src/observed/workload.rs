@@ -96,6 +96,8 @@ pub struct View {
     pub skipped: BTreeSet<String>,
     /// The PersistentVolumes that have yet to be detached from each Node whose Pods are evicted, by Node name.
     pub attached: BTreeMap<String, BTreeSet<String>>,
+    /// The volumes that exist on only one Node, by Node name. Read only while a removal may need an approval.
+    pub local_volumes: Option<BTreeMap<String, Vec<LocalVolume>>>,
     /// The API's message for each Pod whose last eviction was refused, by the Pod's uid.
     pub refused_evictions: BTreeMap<String, String>,
     /// The Pods that replace evicted ones, and have not started yet.
@@ -106,6 +108,15 @@ pub struct View {
     pub node_passwords: BTreeMap<String, String>,
     /// The time at which the cluster became reachable again after its state had been unknown.
     pub recovered_at: Option<Timestamp>,
+}
+
+/// A PersistentVolume that exists on only one Node, and is or was in use.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LocalVolume {
+    /// The namespace and name of the volume's claim.
+    pub claim: String,
+    /// The volume's directory on the host, unless a CSI driver manages it.
+    pub path: Option<String>,
 }
 
 /// The result of one of `rollout.gates`.

@@ -21,7 +21,9 @@ use super::moves::change;
 use super::readiness::has_run;
 use super::rollout::{Blocker, Move};
 use super::secret_actions;
-use super::{Assessment, adoption, backups, deletion, has_finalizer, recreation, renewal};
+use super::{
+    Assessment, adoption, backups, deletion, has_finalizer, recreation, renewal, takeover,
+};
 
 /// The next actions for a cluster that is not being deleted. Machines are released and claimed
 /// before any configuration is created.
@@ -204,6 +206,12 @@ fn kubeconfig(observed: &Observed, assessment: &Assessment, now: Timestamp) -> O
 /// The actions on the Secrets that machines use, and the next actions of the rollout.
 fn changes(inventory: &Inventory<'_>, assessment: &Assessment, now: Timestamp) -> Vec<Action> {
     let observed = inventory.observed;
+    if let Some(recovery) = takeover::recover_token(observed) {
+        return vec![recovery];
+    }
+    if takeover::blocker(inventory, &assessment.selection, now).is_some() {
+        return vec![];
+    }
     let token = naming::join_token(&observed.name());
     let last_copy = observed.secrets.last_copy(&token);
     let join_token = match &observed.join_token {

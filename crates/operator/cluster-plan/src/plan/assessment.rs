@@ -6,6 +6,7 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::etcd_backup::Trigger;
+use nico_api::kubernetes_cluster::PendingRemoval;
 use nico_api::names::MachineName;
 use nico_api::{MachineOperation, NixosConfiguration, labels};
 
@@ -25,8 +26,8 @@ use super::selection::Selection;
 use super::topology::Topology;
 
 use super::{
-    adoption, attempt, backups, cluster_init, configuration, history, installation, readiness,
-    reboots, restart, restore, rollback, rollout, selection, topology, window,
+    adoption, approval, attempt, backups, cluster_init, configuration, history, installation,
+    readiness, reboots, restart, restore, rollback, rollout, selection, topology, window,
 };
 
 /// The planner's conclusions about a cluster that is not being deleted.
@@ -46,6 +47,8 @@ pub struct Assessment {
     pub adoption: Adoption,
     /// The machines that need a restart.
     pub restarts: BTreeMap<MachineName, restart::Need>,
+    /// The removals that wait for a user.
+    pub pending_removals: Vec<PendingRemoval>,
     /// The next steps of the rollout.
     pub rollout: RolloutPlan,
 }
@@ -53,7 +56,8 @@ pub struct Assessment {
 /// Assesses a cluster that is not being deleted: its machines, their state, and the rollout.
 pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
     let observed = inventory.observed;
-    let selection = selection::select(inventory);
+    let mut selection = selection::select(inventory);
+    let pending_removals = approval::pending(inventory, &mut selection);
     let rollback = rollback::active(observed);
     let pinned = rollback.as_ref().and_then(|it| it.commit.parse().ok());
     let desired_state = match &observed.source {
@@ -154,6 +158,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
     let opened = window::opened_at(&observed.cluster, now);
     let since = opened.map_or(started, |it| it.max(started));
     let awaited_backup = backups::awaited(observed, Trigger::Upgrade, since);
+    let removal_backup = backups::before_removal(observed, now);
     let restarts = restart::needs(inventory, now);
     let input = RolloutInput {
         machines: &touchable,
@@ -179,15 +184,19 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         order_so_far: so_far.and_then(|rollout| rollout.order),
         rollback: rollback.as_ref(),
         awaited_backup: awaited_backup.as_deref(),
-        paused: observed.cluster.is_paused(),
+        removal_backup: removal_backup.as_deref(),
+        pending_removals: &pending_removals,
+        paused: observed.cluster.is_paused() || !pending_removals.is_empty(),
         now,
     };
-    let rollout = match &observed.restore {
+    let mut rollout = match &observed.restore {
         Some(restore) => restore::plan(&input, restore),
         None => rollout::plan(&input),
     };
+    approval::explain(observed, &pending_removals, &mut rollout);
     Assessment {
         rollout,
+        pending_removals,
         restarts,
         selection,
         desired_state,

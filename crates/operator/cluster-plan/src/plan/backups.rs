@@ -9,6 +9,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::etcd_backup::{LastBackup, Trigger};
+use nico_api::kubernetes_cluster::Change;
 use nico_api::reason::ClusterReason as Reason;
 use nico_api::{EtcdBackup, NixosConfiguration, labels};
 
@@ -21,7 +22,7 @@ use super::rollout::{Blocker, RolloutPlan};
 
 const MIN_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The delays after a failed backup. A short one applies while an upgrade or a deletion waits.
+/// The delays after a failed backup. A short one applies while a change waits.
 const RETRY: Duration = Duration::from_mins(10);
 const URGENT_RETRY: Duration = Duration::from_secs(30);
 
@@ -66,6 +67,26 @@ pub(super) fn awaited(observed: &Observed, change: Trigger, since: Timestamp) ->
     })
 }
 
+/// Like [`awaited`], for the removal of a control plane node from a protected cluster. The change of the members has
+/// started a rollout, and a backup since then counts for an hour.
+pub(super) fn before_removal(observed: &Observed, now: Timestamp) -> Option<String> {
+    let cluster = &observed.cluster;
+    let status = cluster
+        .status
+        .as_ref()
+        .filter(|_| cluster.spec.deletion_protection)?;
+    let started = status
+        .rollout
+        .as_ref()
+        .and_then(|it| it.started_at.as_ref());
+    let oldest = now - Duration::from_hours(1);
+    awaited(
+        observed,
+        Trigger::Removal,
+        started.map_or(oldest, |it| it.0.max(oldest)),
+    )
+}
+
 /// Requests a backup, unless one is in progress or has just failed.
 fn request(observed: &Observed, trigger: Trigger, now: Timestamp) -> Option<Action> {
     let delay = match (trigger, interval(observed)) {
@@ -83,8 +104,12 @@ fn request(observed: &Observed, trigger: Trigger, now: Timestamp) -> Option<Acti
 /// The backup that a running cluster needs now.
 pub(super) fn due(observed: &Observed, rollout: &RolloutPlan, now: Timestamp) -> Option<Action> {
     let mut blocked = rollout.blocked.iter();
-    if blocked.any(|it| matches!(it.blocker, Blocker::BackupFirst(_))) {
-        return request(observed, Trigger::Upgrade, now);
+    if let Some(waiting) = blocked.find(|it| matches!(it.blocker, Blocker::BackupFirst(_))) {
+        let trigger = match waiting.change {
+            Change::Remove => Trigger::Removal,
+            _ => Trigger::Upgrade,
+        };
+        return request(observed, trigger, now);
     }
     let interval = interval(observed).filter(|_| last_status(observed).revision.is_some())?;
     let is_due = last_good(observed).is_none_or(|it| has_elapsed(it.time(), interval, now));

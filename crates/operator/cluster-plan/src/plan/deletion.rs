@@ -5,6 +5,8 @@
 //! resetting a machine may still need them, and the finalizer is removed last. The steps are derived
 //! from the objects that exist, not from the status, so the cleanup is complete no matter what state
 //! the cluster was in when it was deleted.
+//!
+//! No host is reset if the cluster is protected or paused, until a user has confirmed the deletion.
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
@@ -31,13 +33,8 @@ pub struct Deletion {
 /// Plans the next actions for a cluster that is being deleted.
 pub fn next(inventory: &Inventory<'_>, now: Timestamp) -> Deletion {
     let observed = inventory.observed;
-    if observed.is_deleted_indirectly {
-        // The claims and Secrets stay, so that a new cluster with this name takes the hosts over.
-        return Deletion {
-            actions: vec![Action::RemoveFinalizer],
-            message: "the namespace or the CRD is being deleted, so the hosts keep running"
-                .to_owned(),
-        };
+    if let Some(deletion) = without_resets(observed) {
+        return deletion;
     }
     if let Some(restore) = &observed.restore {
         let message = format!("waiting for the end of EtcdRestore {}", restore.name_any());
@@ -86,6 +83,43 @@ pub fn next(inventory: &Inventory<'_>, now: Timestamp) -> Deletion {
         actions,
         message: "all machines are released".to_owned(),
     }
+}
+
+/// The deletion of a cluster whose hosts keep running. The claims and Secrets stay, so that a new cluster with this name
+/// takes the hosts over.
+fn without_resets(observed: &Observed) -> Option<Deletion> {
+    let cluster = &observed.cluster;
+    let finish = |mut actions: Vec<Action>, cause: &str| {
+        actions.push(Action::RemoveFinalizer);
+        let message = format!("{cause}, so the hosts keep running");
+        Some(Deletion { actions, message })
+    };
+    if observed.is_deleted_indirectly {
+        return finish(vec![], "the namespace or the CRD is being deleted");
+    }
+    let configurations = observed.configurations.values();
+    let stop = |it: &NixosConfiguration| {
+        Some(Action::StopReset {
+            machine: it.spec.machine_ref.name.parse().ok()?,
+            name: it.name_any(),
+        })
+    };
+    let mut actions = Vec::from_iter(
+        configurations
+            .filter(|it| it.is_removal_approved())
+            .filter_map(stop),
+    );
+    actions.extend(secret_actions::set_owners(observed));
+    if observed.other_server().is_some() {
+        return finish(actions, "another server manages the cluster");
+    }
+    if cluster.is_protected() {
+        return finish(actions, "the deletion is not confirmed");
+    }
+    cluster.is_deletion_paused().then(|| Deletion {
+        actions,
+        message: "no host is reset while the cluster is paused".to_owned(),
+    })
 }
 
 /// Releases the machines that no longer have a configuration of the cluster.
@@ -166,6 +200,8 @@ fn waiting(observed: &Observed, to_delete: &[&NixosConfiguration], later: &str) 
 
 #[cfg(test)]
 mod tests {
+    use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+
     use super::*;
     use crate::fixtures::World;
 
@@ -177,6 +213,7 @@ mod tests {
                 Action::DeleteConfiguration { machine, .. } => format!("remove {machine}"),
                 Action::Release { machine, .. } => format!("release {machine}"),
                 Action::DeleteSecret { name, .. } => format!("delete {name}"),
+                Action::StopReset { machine, .. } => format!("stop {machine}"),
                 Action::RemoveFinalizer => "finish".to_owned(),
                 other => panic!("{other:?}"),
             })
@@ -201,6 +238,31 @@ mod tests {
             deleted(&mut world),
             ["delete home-kubeconfig", "delete home-join-token", "finish"]
         );
+    }
+
+    #[test]
+    fn protection_and_a_pause_keep_the_hosts_until_the_deletion_is_confirmed() {
+        for (is_protected, before, during) in [
+            (true, vec!["finish"], vec!["stop w-01", "finish"]),
+            (false, vec![], vec!["stop w-01"]),
+        ] {
+            let mut world = World::of_one_control_plane_and_one_worker()
+                .applied()
+                .with_secrets();
+            let uid = world.observed.uid().to_owned();
+            let cluster = &mut world.observed.cluster;
+            cluster.metadata.deletion_timestamp = Some(Time(Timestamp::UNIX_EPOCH));
+            (cluster.spec.deletion_protection, cluster.spec.paused) = (is_protected, !is_protected);
+            let confirm = |world: &mut World, uid: &str| {
+                let annotations = world.observed.cluster.annotations_mut();
+                annotations.insert(labels::DELETION_CONFIRMED.to_owned(), uid.to_owned());
+                deleted(world)
+            };
+            assert_eq!(deleted(&mut world), before);
+            assert_eq!(confirm(&mut world, &uid), ["remove w-01"]);
+            world.start_removal("w-01");
+            assert_eq!(confirm(&mut world, "the UID of an earlier cluster"), during);
+        }
     }
 
     #[test]

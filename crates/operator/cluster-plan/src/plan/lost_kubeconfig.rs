@@ -13,7 +13,7 @@ use crate::role::Role;
 
 use super::deletion::role_of;
 use super::inventory::UNKNOWN_DISTRIBUTION;
-use super::{history, readiness};
+use super::{history, readiness, takeover};
 
 /// The state of a workload cluster that has no kubeconfig Secret. If the cluster may have responded before, the rules
 /// for an outage apply until the Secret is published again, so that no machine initializes it a second time.
@@ -52,12 +52,13 @@ fn may_exist(observed: &Observed, status: &KubernetesClusterStatus) -> bool {
     }
 }
 
-/// A restore may leave nothing but old claims, or older copies of Secrets.
+/// A restore may leave nothing but old claims, or older copies of Secrets. A new server has only the hosts.
 fn is_restored(observed: &Observed) -> bool {
     let created = observed.cluster.creation_timestamp().map(|it| it.0);
     let mut copies = observed.secrets.copies.values();
     let mut machines = observed.machines.values();
     copies.any(|copy| copy.created < created)
+        || takeover::has_own_hosts(observed)
         || machines.any(|it| observed.had_role(it, Role::ControlPlane))
 }
 

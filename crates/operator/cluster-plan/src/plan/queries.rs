@@ -20,6 +20,7 @@ use crate::observed::{Claim, Node, Observed, Workload};
 use crate::role::Role;
 
 use super::annotations::RolloutAnnotations;
+use super::approval::removals_to_check;
 use super::disruptive_operation::Operation;
 use super::inventory::{Inventory, MachineView};
 use super::join::is_join;
@@ -29,6 +30,7 @@ use super::{deletion, readiness, restart, selection};
 
 pub use super::adoption::configurations_to_evaluate;
 pub use super::lost_kubeconfig::without_kubeconfig;
+pub use super::takeover::hosts_to_survey;
 pub use kubeconfig::{
     KubeconfigQuery, first_kubeconfig, kubeconfig_sources, replacement_kubeconfig,
 };
@@ -58,6 +60,19 @@ pub fn is_rollout_in_progress(observed: &Observed, now: Timestamp) -> bool {
             .any(|(_, view)| view.operations.iter().copied().any(is_open))
 }
 
+/// Whether a machine of a protected cluster is leaving, or no longer matches its selector.
+pub fn may_need_approval(observed: &Observed) -> bool {
+    observed.cluster.spec.deletion_protection && {
+        let inventory = Inventory::of(observed);
+        let selection = selection::select(&inventory);
+        let planes = [&selection.control_plane, &selection.workers];
+        planes
+            .iter()
+            .any(|it| !it.kept.is_empty() || !it.replaced.is_empty())
+            || !leaving(&inventory, &selection).is_empty()
+    }
+}
+
 /// Whether an operation is not finished, or its node has not passed the health check yet.
 fn is_open(operation: &MachineOperation) -> bool {
     Operation::of(operation).is_some_and(|operation| {
@@ -76,7 +91,7 @@ pub(super) fn is_for_gate(blocker: &BlockerStatus) -> bool {
 /// after each disruption, so that an earlier Job does not count.
 pub fn gate_round(observed: &Observed) -> Option<String> {
     let mut blockers = observed.cluster.status.iter().flat_map(|it| &it.blockers);
-    blockers.find(|it| is_for_gate(it))?;
+    blockers.find(|it| is_for_gate(it) && observed.other_server().is_none())?;
     let configurations = observed.configurations.values().map(|it| {
         let check = RolloutAnnotations::without_previous(it).health_check;
         (
@@ -135,8 +150,8 @@ pub fn hosts_to_inspect(observed: &Observed) -> Vec<MachineName> {
 }
 
 /// The workers on which to check Kubernetes, given the response of the workload cluster: those that may
-/// have been reinstalled, may need credentials to join, or wait for their adoption, and during a long
-/// outage those that wait for an update or have just had one.
+/// have been reinstalled, may need credentials to join, wait for their adoption, or may lose volumes, and during a
+/// long outage those that wait for an update or have just had one.
 pub fn workers_to_inspect(observed: &Observed, now: Timestamp) -> Vec<MachineName> {
     let inventory = Inventory::of(observed);
     let is_unreachable = matches!(observed.workload, Workload::Unreachable { .. });
@@ -173,7 +188,11 @@ pub fn workers_to_inspect(observed: &Observed, now: Timestamp) -> Vec<MachineNam
                 || may_need_join(view))
     };
     let workers = inventory.claimed(Role::Worker);
-    let workers = workers.filter(|(_, view)| is_inspected(view));
+    let departing = removals_to_check(observed);
+    let workers = workers.filter(|(name, view)| {
+        is_inspected(view)
+            || departing.contains(name) && view.machine.is_some_and(Machine::is_discoverable)
+    });
     workers.map(|(name, _)| name.clone()).collect()
 }
 

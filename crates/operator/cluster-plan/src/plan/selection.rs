@@ -62,6 +62,8 @@ pub struct PlaneSelection {
     pub shortage: Option<Shortage>,
     /// The members that no longer match the selector but stay for now.
     pub kept: Vec<Kept>,
+    /// The members that no longer match the selector, if replacements are about to be claimed.
+    pub replaced: Vec<MachineName>,
     /// The number of listed Machines that are new names for the hosts of leaving machines. Each can be
     /// claimed only after its host has left under the old name.
     pub renamed: usize,
@@ -142,6 +144,7 @@ impl Selection {
     ) -> PlaneSelection {
         let shortage = plane.shortage(role);
         let kept = plane.kept(inventory, role);
+        let replaced = plane.replaced(inventory, role);
         let renamed = plane.renamed(inventory.observed);
         let (leaving, unconfigured): (Vec<_>, Vec<_>) = plane
             .leaving
@@ -154,6 +157,7 @@ impl Selection {
             leaving,
             shortage,
             kept,
+            replaced,
             renamed,
         }
     }

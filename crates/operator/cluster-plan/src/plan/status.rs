@@ -176,6 +176,7 @@ pub fn while_deleting(
         observed_generation: observed.cluster.metadata.generation,
         applied_machines: applied_machines(observed),
         blockers: vec![],
+        pending_removals: vec![],
         last_backup: backups::last(observed),
         restore: None,
         conditions: with_conditions(observed, now, [(kind::READY, ready)]),
@@ -324,6 +325,7 @@ impl Report<'_> {
                 .iter()
                 .map(Blocked::status)
                 .collect(),
+            pending_removals: self.assessment.pending_removals.clone(),
             distribution: self.distribution(),
             api_servers: self.api_servers(),
             etcd: self.etcd(),

@@ -3,6 +3,7 @@
 mod adoption;
 mod boot;
 mod outages;
+mod protection;
 mod renaming;
 mod restore;
 mod rollback;

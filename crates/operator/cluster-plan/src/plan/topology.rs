@@ -94,6 +94,11 @@ pub fn server_name(text: &str) -> Option<&str> {
     Some(name.split_once('"')?.0)
 }
 
+/// The offset of a machine's entry in a `cluster.nix`.
+pub(super) fn position(text: &str, machine: &MachineName) -> Option<usize> {
+    text.find(&format!("{{ name = {};", quote(machine.as_str())))
+}
+
 /// Splits a `cluster.nix` into the text before the `join` line and the value of `join`.
 fn split_join(text: &str) -> Option<(&str, &str)> {
     let lines = text.strip_suffix(END)?.strip_suffix('\n')?;

@@ -133,6 +133,12 @@ impl World {
                 let annotations = self.clusters[number].object.annotations_mut();
                 annotations.remove(labels::ROLLBACK);
             }
+            Action::KeepApprovals(_) => {
+                unreachable!("no simulated cluster has `spec.deletionProtection`")
+            }
+            Action::RecoverJoinToken { .. } | Action::StopReset { .. } => {
+                unreachable!("no simulated host is surveyed, and no cluster is deleted")
+            }
             Action::RequestBackup(_) => unreachable!("no simulated cluster has `spec.backup`"),
             Action::RemoveFinalizer => {
                 self.clusters[number].is_gone = true;

@@ -171,6 +171,7 @@ impl World {
             machines: self.machines.clone(),
             unreadable_machines: BTreeMap::new(),
             is_deleted_indirectly: false,
+            surveys: BTreeMap::new(),
             other_clusters: other_clusters.collect(),
             deleted_clusters: self
                 .clusters
@@ -289,6 +290,7 @@ impl World {
             member: MemberId(*id),
         });
         Workload::Reachable(View {
+            local_volumes: None,
             refused_evictions: BTreeMap::new(),
             starting,
             gates: BTreeMap::new(),

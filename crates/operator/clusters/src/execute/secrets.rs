@@ -7,6 +7,7 @@ use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::ResourceExt;
 use nico_api::labels;
+use nico_distribution::Tokens;
 use rand::RngExt;
 use serde_json::json;
 
@@ -34,12 +35,21 @@ impl Executor<'_> {
         patch_if_exists(&self.api::<Secret>(), &secret.name, &patch, task).await
     }
 
-    pub(super) async fn create_join_token(&self) -> Result<(), ExecuteError> {
+    /// Creates the join token Secret. The tokens that were not `found` on a host are generated.
+    pub(super) async fn create_join_token(
+        &self,
+        found: Option<&Tokens>,
+    ) -> Result<(), ExecuteError> {
         let name = naming::join_token(&self.cluster.name_any());
         let bytes = |token: String| ByteString(token.into_bytes());
+        let join = found.map_or_else(|| random_text(48), |it| it.join.clone());
+        let bootstrap = found.and_then(|it| it.bootstrap.clone());
         let data = [
-            (JOIN_TOKEN, bytes(random_text(48))),
-            (BOOTSTRAP_TOKEN, bytes(bootstrap_token())),
+            (JOIN_TOKEN, bytes(join)),
+            (
+                BOOTSTRAP_TOKEN,
+                bytes(bootstrap.unwrap_or_else(bootstrap_token)),
+            ),
         ]
         .into();
         let secret = self.new_secret(&name, data, BTreeMap::new());

@@ -5,7 +5,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use nico_api::Machine;
 use nico_runtime::category::{Categorized, Category};
-use nico_ssh::{Access, ConnectError, Deadlines, RunError};
+use nico_ssh::{Access, AccessError, ConnectError, Deadlines, RunError};
 
 /// A POSIX shell script, given to `sh` on its standard input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,6 +19,11 @@ pub type Output = nico_ssh::Output;
 pub trait Hosts: Send + Sync {
     /// Runs `script` as root on `machine`.
     async fn run(&self, machine: &Machine, script: Script) -> Result<Output, HostError>;
+
+    /// If `machine` responds that another server has taken it over, returns a message that names that server.
+    async fn other_server(&self, _machine: &Machine) -> Option<String> {
+        None
+    }
 }
 
 /// The error returned when a script cannot be run.
@@ -71,5 +76,15 @@ impl Hosts for SshHosts {
             .await;
         session.close().await;
         Ok(output?)
+    }
+
+    async fn other_server(&self, machine: &Machine) -> Option<String> {
+        let session = self.access.connect(machine, &self.deadlines).await.ok()?;
+        let checked = self.access.check_manager(machine, &session).await;
+        session.close().await;
+        let refusal = checked
+            .err()
+            .filter(|it| matches!(it, AccessError::OtherServer { .. }));
+        refusal.map(|it| it.to_string())
     }
 }

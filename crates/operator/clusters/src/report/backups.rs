@@ -10,7 +10,7 @@ use nico_terminal::tree::{Branch, Line, Span, Tone, list, set};
 use super::text::{age, short};
 
 /// The titles of a backup's name and of its [`cells`].
-pub const TITLES: [&str; 7] = [
+pub const TITLES: [&str; 8] = [
     "Name",
     "State",
     "Trigger",
@@ -18,7 +18,12 @@ pub const TITLES: [&str; 7] = [
     "Size",
     "Kubernetes",
     "Commit",
+    "Incarnation",
 ];
+
+/// The note for a cluster that has [only local backups](super::status::ClusterReport::has_only_local_backups).
+pub(super) const ONLY_LOCAL: &str =
+    "all backups are on the NICO server's disk; add `backup.s3` to the spec";
 
 /// Sorts backups from the newest to the oldest.
 pub fn sort(backups: &mut [EtcdBackup]) {
@@ -39,6 +44,7 @@ pub fn cells(backup: &EtcdBackup, now: Timestamp) -> Vec<Span> {
         status.size.map(|it| size(it.unsigned_abs())),
         status.kubernetes_version,
         status.commit.map(|it| short(&it).to_owned()),
+        status.incarnation,
     ];
     let others = others.map(|it| Span::new(Tone::Plain, it.unwrap_or("-".to_owned())));
     [

@@ -2,10 +2,11 @@
 //!
 //! This file words the activity of the cluster and whether it serves. The notices come from [`failures`] of
 //! machines, from the cluster's [`conditions`], from the [`requests`] of users and of Git, from
-//! [`restarts`], and from the [`waits`] that the spec asks for.
+//! [`restarts`], from the [`protection`] of data, and from the [`waits`] that the spec asks for.
 
 mod conditions;
 mod failures;
+mod protection;
 mod requests;
 mod restarts;
 mod waits;
@@ -42,9 +43,13 @@ impl Subject<'_> {
         notices.extend(failures::of_nodes(self));
         // An outage comes before its consequences.
         notices.splice(..0, conditions::notices(self, &notices));
+        notices.extend(protection::notices(self));
         notices.extend(requests::notices(self));
         notices.extend(restarts::notices(self));
         notices.extend(waits::notices(self));
+        if let Some(notice) = protection::other_server(self) {
+            notices = vec![notice];
+        }
         notices.sort_by_key(|it| Reverse(it.level));
         let (ready, total) = self.report.nodes();
         Explanation {
@@ -87,6 +92,12 @@ impl Subject<'_> {
         if let Some(restore) = self.concern(ClusterReason::Restoring) {
             return format!("restoring the cluster: {}", first_line(restore));
         }
+        if self
+            .concern(ClusterReason::ManagedByAnotherServer)
+            .is_some()
+        {
+            return "this server changes nothing".to_owned();
+        }
         let has_problems = notices.iter().any(|it| it.level > Level::Info);
         let doing = self.running_stages().or_else(|| {
             let mut blockers = report.blockers.iter().filter(|it| !waits::explains(it));
@@ -103,6 +114,7 @@ impl Subject<'_> {
         let has_failed = report.phase == Some(Phase::Failed);
         let is_idle = self.lanes.iter().all(|it| it.status != Status::Running);
         match (&report.rollout, report.running()) {
+            _ if self.cluster.is_deletion_paused() => "the deletion is paused".to_owned(),
             _ if self.is_deleted() => with("deleting the cluster".to_owned()),
             _ if report.phase.is_none() => "waiting for the operator".to_owned(),
             (_, None) if has_failed => "the creation of the cluster has stopped".to_owned(),
@@ -153,6 +165,7 @@ impl Subject<'_> {
         let nodes = format!("{ready} of {total} nodes are ready");
         let members = || report.members();
         match report.running() {
+            _ if self.cluster.is_deletion_paused() => "no further host is reset".to_owned(),
             _ if self.is_deleted() => "the cluster is being shut down".to_owned(),
             _ if self.concern(ClusterReason::EtcdQuorumLost).is_some() => {
                 "the cluster's API is down, and Pods that are running keep running".to_owned()

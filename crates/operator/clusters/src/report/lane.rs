@@ -140,7 +140,10 @@ impl Failure {
             reason: ready.reason.clone(),
             message: super::activity::details(configuration, &ready.message),
             commit: configuration.spec.reference.clone(),
-            since: Some(ready.last_transition_time.clone()),
+            // The condition may have been false since the failure of an earlier commit.
+            since: attempt
+                .and_then(|it| it.finished_at.clone())
+                .or(Some(ready.last_transition_time.clone())),
         })
     }
 }

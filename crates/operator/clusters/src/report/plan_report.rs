@@ -91,6 +91,8 @@ pub enum PlanState {
     OutsideWindow,
     /// The next update waits for a gate.
     GateClosed,
+    /// A removal waits for `nico approve`.
+    AwaitingApproval,
     /// Pods cannot be evicted from the node that is being drained.
     DrainBlocked,
     /// The remaining machines run the desired revision, and others are being removed.
@@ -140,6 +142,7 @@ impl PlanState {
             Self::Changing => "a rollout is in progress",
             Self::Unhealthy => "the cluster cannot tolerate the loss of another machine",
             Self::OutsideWindow => "the rollout waits for a maintenance window",
+            Self::AwaitingApproval => "a removal waits for your approval",
             Self::GateClosed => "the rollout waits for a gate",
             Self::DrainBlocked => "the drain is blocked: Pods cannot be evicted",
             Self::Leaving => "machines are being removed from the cluster in turn",
@@ -159,6 +162,7 @@ impl PlanState {
             | Self::Leaving
             | Self::Deleting
             | Self::Paused
+            | Self::AwaitingApproval
             | Self::OutsideWindow => Tone::Busy,
             Self::Unhealthy
             | Self::GateClosed

@@ -85,6 +85,7 @@ pub async fn without_secrets(
         .filter_map(|it| Some((it.spec.machine_ref.name.parse().ok()?, it.name_any())));
     Ok(Observed {
         is_deleted_indirectly: false,
+        surveys: BTreeMap::new(),
         cluster,
         machines: machines.collect(),
         unreadable_machines: BTreeMap::new(),

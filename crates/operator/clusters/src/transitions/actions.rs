@@ -110,6 +110,11 @@ pub fn of_action(action: &Action) -> Option<Event> {
                 "approved MachineOperation {name} on Machine {machine}: it has passed the disruption check"
             ),
         ),
+        Action::RecoverJoinToken { machine, .. } => normal(
+            "JoinTokenRecovered",
+            "Create",
+            format!("kept the join token of {machine}, which has the data of a cluster"),
+        ),
         Action::RestoreJoinToken { copy } => Some(warning(
             "JoinTokenRestored",
             format!(

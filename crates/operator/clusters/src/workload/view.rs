@@ -13,7 +13,7 @@ use nico_distribution::Distribution;
 
 use crate::observed::{Drain, Node, View};
 
-use super::{Detail, Query, drains, etcd, k0s};
+use super::{Detail, Query, drains, etcd, k0s, volumes};
 
 /// Reads the state that `query` requests.
 pub(super) async fn read(client: &Client, query: &Query<'_>) -> Result<View, kube::Error> {
@@ -26,6 +26,9 @@ pub(super) async fn read(client: &Client, query: &Query<'_>) -> Result<View, kub
     if query.distribution == Some(Distribution::K0s) {
         let members = k0s::members(client).await?;
         view.etcd_objects = members.iter().filter_map(k0s::summary).collect();
+    }
+    if query.reads_volumes {
+        view.local_volumes = Some(volumes::read(client, &list).await?);
     }
     if query.detail == Detail::Rollout {
         view.not_ready = not_ready(client).await?;

@@ -16,6 +16,7 @@ async fn the_start_of_an_outage_and_the_time_of_recovery_are_recorded() {
     let server = cluster.embedded().unwrap();
     let workloads = Workloads::default();
     let request = Query {
+        reads_volumes: false,
         skip: &[],
         uid: "uid",
         kubeconfig: cluster.kubeconfig(),

@@ -12,6 +12,7 @@
 #   needs-join: yes | no | unknown CAUSE
 #   no-node: yes | no
 #   hooks: yes | no
+#   volume: PATH        for each volume of the local-path provisioner of k3s
 #   version: VERSION    only for a ready API server on a host without a Node
 # STATUS and MEMBER-LIST are gRPC responses in base64.
 
@@ -185,6 +186,12 @@ inspect() {
   printf 'needs-join: %s\n' "$needs_join"
   printf 'no-node: ' && yes_if has_no_node
   printf 'hooks: ' && yes_if has_hooks
+  for volume in "$root"/var/lib/rancher/k3s/storage/*; do
+    [ ! -e "$volume" ] || case $volume in
+    *[![:print:]]*) echo 'volume: /var/lib/rancher/k3s/storage' ;;
+    *) printf 'volume: %s\n' "${volume#"$root"}" ;;
+    esac
+  done | sed -n 1,100p
   [ ! -s "$work/version.body" ] ||
     sed -n 's/.*"gitVersion": *"\([A-Za-z0-9.+-]\{1,64\}\)".*/version: \1/p' "$work/version.body"
 }

@@ -2,8 +2,8 @@
 //!
 //! Each script detects the distribution itself and takes no arguments. It needs a POSIX shell,
 //! coreutils, `grep`, `sed`, and `curl` with HTTP/2. Only [`read_kubeconfig`], [`create_join_credentials`],
-//! [`restore::read_backup`] and [`restore::read_token`] print secrets. A script exits with code 0 on success, and explains a
-//! failure on standard error.
+//! [`read_earlier_cluster`], [`restore::read_backup`] and [`restore::read_token`] print secrets. A script exits with
+//! code 0 on success, and explains a failure on standard error.
 //!
 //! A hook in `/etc/nico/kubernetes` replaces the built-in operation: see
 //! `docs/guide/distributions.md`.
@@ -23,6 +23,7 @@ const HOOKS: &str = include_str!("hooks.sh");
 const CERTIFICATES: &str = include_str!("certificates.sh");
 const CONTROL_PLANE: &str = include_str!("control_plane.sh");
 const CREDENTIALS: &str = include_str!("credentials.sh");
+const EARLIER: &str = include_str!("earlier.sh");
 const ETCD: &str = include_str!("etcd.sh");
 const INSPECT: &str = include_str!("inspect.sh");
 const JOIN: &str = include_str!("join.sh");
@@ -38,6 +39,12 @@ pub const NO_KUBECONFIG: u32 = 44;
 /// [`Inspection::parse`](crate::Inspection::parse) reads the output.
 pub fn inspect() -> String {
     assemble(&[HOOKS, ETCD, CONTROL_PLANE, INSPECT], "inspect")
+}
+
+/// Prints the tokens of the cluster that a host belongs to.
+/// [`EarlierCluster::parse`](crate::EarlierCluster::parse) reads the output.
+pub fn read_earlier_cluster() -> String {
+    assemble(&[EARLIER], "read_earlier_cluster")
 }
 
 /// Restarts the distribution's service and, with kubeadm and RKE2, the control plane's static Pods.

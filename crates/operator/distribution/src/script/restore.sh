@@ -47,7 +47,7 @@ is_fenced() {
 # usage: run_step SECONDS DESCRIPTION COMMAND...
 # A process that the command leaves behind must not inherit the lock.
 run_step() {
-  run_limited step "$@" 9>&- || fail "$(summary step)"
+  run_limited step "$@" 9>&- || fail "$(summary step 1000)"
 }
 
 # usage: copy_back PATTERN

@@ -83,7 +83,7 @@ impl Fleet {
         Ok(removals)
     }
 
-    /// Takes the machines out of the specs of their clusters, with one change for each cluster.
+    /// Takes the machines out of the specs of their clusters, with one change for each cluster, and approves their removal.
     ///
     /// # Errors
     /// If the API server rejects a change.
@@ -110,6 +110,7 @@ impl Fleet {
             if names.iter().any(|name| lists(&cluster, name)) {
                 edits::edit(&api, &cluster.name_any(), remove).await?;
             }
+            edits::approve_removals(&api, &cluster.name_any(), &names).await?;
         }
         Ok(())
     }
@@ -151,6 +152,16 @@ impl Fleet {
                 Err(kube::Error::Api(status)) if status.code == 409 => {}
                 deleted => {
                     deleted?;
+                    // A machine that a selector matches has only now begun to leave.
+                    if let Some(cluster) = removal.cluster.as_ref().filter(|_| removal.is_forced) {
+                        let clusters = Api::namespaced(self.client.clone(), &self.namespace);
+                        edits::approve_removals(
+                            &clusters,
+                            &cluster.name_any(),
+                            std::slice::from_ref(&name),
+                        )
+                        .await?;
+                    }
                     let note = format!("removed Machine {name}");
                     edits::record(&self.events, &current, "Removed", note).await;
                     return Ok(());

@@ -21,11 +21,14 @@ const CLUSTER: &str = "manifests/cluster.yaml";
 const MACHINES: &str = "manifests/machines.yaml";
 
 const SAFE_DEFAULTS: &str =
-    "  # The join token is copied to each machine over SSH, and never enters a Nix store.
+    "  # Only `nico delete` erases the cluster, and a removal that loses data waits for `nico approve`.
+  deletionProtection: true
+  # The join token is copied to each machine over SSH, and never enters a Nix store.
   secretDelivery: Host
   # NICO's private SSH key stays in the management cluster.
   deliverSshKey: false
   # etcd is backed up on this schedule, before each Kubernetes upgrade, and before the cluster is deleted.
+  # Until you add `s3`, the backups are lost with the disk of the NICO server.
   backup:
     interval: 6h
 ";

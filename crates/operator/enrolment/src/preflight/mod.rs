@@ -30,8 +30,8 @@ use crate::init;
 use crate::members::take_members;
 use crate::programs::{AUTHOR, git, nix};
 use crate::virtual_ip::ControlPlane;
-pub use names::{check_manifests, invalid_fields};
-pub use nico_gates::invalid_rollout_fields;
+pub use names::check_manifests;
+pub use nico_validation::invalid_fields;
 pub use remote::{Source, check_remote};
 
 /// Checks the Git repository in `directory` for a cluster, and passes each result to `report` as soon as it is known.
@@ -63,6 +63,12 @@ pub async fn check(
     if let Some(source) = Source::of(cluster) {
         let findings = check_remote(fleet, directory, &source, manifests).await;
         findings.into_iter().for_each(&mut report);
+    }
+    if !cluster.spec.deletion_protection {
+        report(Finding::Warning(
+            "a prune, `kubectl apply --force` or a wrong edit would remove machines without a question; add \
+             `deletionProtection: true` to the cluster's spec".to_owned(),
+        ));
     }
     if cluster.spec.adopted {
         report(Finding::Warning(

@@ -124,7 +124,16 @@ impl Observer {
         let clusters: Api<KubernetesCluster> = Api::namespaced(self.client.clone(), &namespace);
         match clusters.get_metadata(&owner.name).await {
             Err(kube::Error::Api(status)) if status.code == 404 => Ok(false),
-            cluster => Ok(cluster?.uid().as_ref() == Some(&owner.uid)),
+            cluster => {
+                let cluster = cluster?;
+                // In a foreground deletion, a cluster that has finished waits for its configurations.
+                let has_finished = cluster.metadata.deletion_timestamp.is_some()
+                    && !cluster
+                        .finalizers()
+                        .iter()
+                        .any(|it| it == nico_api::labels::CLUSTER_FINALIZER);
+                Ok(cluster.uid().as_ref() == Some(&owner.uid) && !has_finished)
+            }
         }
     }
 

@@ -276,6 +276,8 @@ impl Prober {
                 stderr,
             });
         }
+        let managed = self.access.check_manager(machine, &session).await;
+        managed.map_err(ConnectError::from)?;
         let identity = Identity::parse(&current.stdout);
         let scan = if options.facts || are_facts_outdated(machine, &identity) {
             let mut scan = scan(&session, options.facter, timeout).await?;

@@ -134,10 +134,16 @@ pub(super) fn plan(
                     now,
                 ));
             }
+            let owner = contact.identity.owner.as_ref();
+            draft.status.recorded_configuration = owner.map(|it| it.configuration.clone());
             draft.succeeded(contact.scan.as_ref());
             draft.set_duplicate(contact.duplicate.as_ref());
             seen_time = Some(now);
         }
+        // A takeover holds until the host says otherwise, also if the other server has replaced the SSH key.
+        Err(failure)
+            if machine.other_server().is_some()
+                && failure.reason != MachineReason::ManagedByAnotherServer => {}
         Err(failure) => draft.failed(failure, seen, intervals),
     }
     draft.set_ready();
@@ -173,6 +179,7 @@ fn owned(mut status: MachineStatus) -> MachineStatus {
         observed_generation: status.observed_generation,
         discoverable: status.discoverable,
         last_seen_time: status.last_seen_time,
+        recorded_configuration: status.recorded_configuration,
         ssh_host_key_fingerprints: status.ssh_host_key_fingerprints,
         conditions: status.conditions,
         ..MachineStatus::default()

@@ -81,6 +81,8 @@ fn access_reason(error: &AccessError) -> Option<MachineReason> {
         AccessError::NotText { .. } | AccessError::InvalidKey { .. } => {
             Some(MachineReason::InvalidCredentials)
         }
+        AccessError::OtherServer { .. } => Some(MachineReason::ManagedByAnotherServer),
+        AccessError::UnknownServer { .. } => Some(MachineReason::ConnectionFailed),
         AccessError::DamagedPin { .. } => Some(MachineReason::HostKeyChanged),
         AccessError::PinnedOtherwise { .. }
         | AccessError::Duplicate { .. }

@@ -16,7 +16,7 @@ use nico_api::kubernetes_cluster::{Change, MaintenanceScope};
 use nico_api::names::MachineName;
 use nico_cluster_plan::observed::Observed;
 use nico_cluster_plan::plan::inventory::Inventory;
-use nico_cluster_plan::plan::rollout::State;
+use nico_cluster_plan::plan::rollout::{Blocker, State};
 use nico_cluster_plan::plan::{self, Assessment, Intervals};
 use nico_cluster_plan::role::Role;
 use nico_clusters::report::plan_report::{self, OrderReport};
@@ -115,6 +115,11 @@ pub(crate) fn predict(
     if !rollout.steps.is_empty() {
         prediction.remarks.extend(delays(observed, now));
     }
+    let blocked = assess(observed, now).rollout.blocked.into_iter();
+    let unapproved = blocked.filter(|it| matches!(it.blocker, Blocker::RemovalNotApproved(_)));
+    rollout
+        .blockers
+        .splice(..0, unapproved.map(|it| it.to_string()));
     if observed.cluster.is_paused() && !rollout.steps.is_empty() {
         let name = observed.name();
         let paused =
@@ -130,9 +135,12 @@ fn delays(observed: &Observed, now: Timestamp) -> Vec<String> {
     let gates = Vec::from_iter(strategy.gates.iter().map(|it| it.name.as_str())).join(", ");
     let gates = (!gates.is_empty())
         .then(|| format!("before and after each node, the rollout waits for its gates: {gates}"));
-    let soak = strategy
-        .soak_time
-        .map(|it| format!("each node has a soak time of {it}"));
+    let soak = strategy.soak_time.map(|it| {
+        format!(
+            "each node has a soak time of {}",
+            nico_api::duration::format(it)
+        )
+    });
     let window = plan::window::closed(&observed.cluster, now).map(|it| match it.scope {
         MaintenanceScope::All => format!("the rollout has to wait: {}", it.message),
         MaintenanceScope::Reboots => format!("reboots have to wait: {}", it.message),

@@ -54,7 +54,7 @@ pub(super) struct World<'a> {
 }
 
 impl<'a> World<'a> {
-    /// Removes everything that only delays a rollout: a pause, windows, gates, waiting times and restarts.
+    /// Removes everything that only delays a rollout: a pause, approvals, backups, windows, gates, waiting times and restarts.
     pub(super) fn new(
         mut observed: Observed,
         expected: &'a BTreeMap<MachineName, Expected>,
@@ -62,6 +62,7 @@ impl<'a> World<'a> {
     ) -> Self {
         let cluster = &mut observed.cluster;
         cluster.spec.paused = false;
+        (cluster.spec.deletion_protection, cluster.spec.backup) = (false, None);
         cluster.annotations_mut().remove(labels::PAUSED);
         cluster.annotations_mut().remove(labels::RESTART);
         let request = Override {

@@ -49,7 +49,7 @@ const RESTORED: &str = "objects.restored";
 /// watch, and each change retains an old version of an object.
 const HISTORY: usize = 2048;
 
-/// Number of backups to keep of each kind: daily, and before an upgrade.
+/// Number of backups to keep of each kind: daily, after a change, and before an upgrade.
 const BACKUPS_TO_KEEP: usize = 7;
 
 /// Added to the revision on restore, like `etcdutl snapshot restore --bump-revision`. This forces

@@ -101,7 +101,11 @@ impl WebUi {
         let listed = cache.wait_for(|cache| cache.snapshot.is_some()).await;
         listed
             .ok()
-            .and_then(|cache| cache.snapshot.clone())
+            .and_then(|cache| {
+                let mut snapshot = cache.snapshot.clone()?;
+                snapshot.server.has_local_backups = cache.server.has_local_backups;
+                Some(snapshot)
+            })
             .unwrap_or_default()
     }
 

@@ -3,8 +3,10 @@
 //! - [`secrets`]: reads credentials, with errors that name Secret and key
 //! - [`pins`]: the host keys that were seen on first use, in the Secret `nio-known-hosts`
 //! - [`jump`]: the same for jump hosts
+//! - [`manager`]: the one server that manages a host
 
 mod jump;
+mod manager;
 mod pins;
 mod secrets;
 
@@ -15,6 +17,7 @@ use nico_api::{Machine, labels};
 use nico_runtime::leader::Fence;
 use russh::keys::PublicKey;
 
+use manager::ServerId;
 pub use pins::KNOWN_HOSTS_SECRET;
 pub use secrets::FALLBACK_KEYS;
 
@@ -31,6 +34,7 @@ use secrets::{Login, Secrets};
 pub struct Access {
     secrets: Secrets,
     pins: Arc<Pins>,
+    server: Arc<ServerId>,
     /// Set if the sessions are used to change hosts.
     changes: Option<Fence>,
 }
@@ -54,13 +58,14 @@ impl Access {
     pub fn new(client: Client, operator_namespace: &str, allow_cross_namespace: bool) -> Self {
         Self {
             pins: Arc::new(Pins::new(client.clone(), operator_namespace)),
+            server: Arc::new(ServerId::new(client.clone(), operator_namespace)),
             secrets: Secrets::new(client, allow_cross_namespace),
             changes: None,
         }
     }
 
-    /// Returns an `Access` for changing hosts. It refuses a Machine that duplicates another one or
-    /// that no probe has identified, and each command of its sessions waits until `fence` is open.
+    /// Returns an `Access` for changing hosts. It refuses a Machine that duplicates another one, that no probe has
+    /// identified, or that another server has taken over. Each command of its sessions waits until `fence` is open.
     #[must_use]
     pub fn for_changes(&self, fence: &Fence) -> Self {
         Self {
@@ -129,6 +134,9 @@ impl Access {
         self.pin(machine, session.host_key()).await?;
         self.pin_jump_hosts(machine, &session.jump_host_keys())
             .await?;
+        if self.changes.is_some() {
+            self.check_manager(machine, &session).await?;
+        }
         Ok(session)
     }
 

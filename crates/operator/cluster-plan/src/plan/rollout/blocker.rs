@@ -79,6 +79,8 @@ pub enum Blocker {
     #[error("{0}")]
     BackupFirst(String),
     #[error("{0}")]
+    RemovalNotApproved(String),
+    #[error("{0}")]
     OutsideWindow(String),
     #[error("{0}")]
     GateBefore(GateWait),
@@ -152,6 +154,7 @@ impl Blocker {
             Self::EtcdMemberInUse(_) => Reason::EtcdMemberInUse,
             Self::MaxUnavailable { .. } => Reason::MaxUnavailable,
             Self::VersionSkew(_) => Reason::VersionSkew,
+            Self::RemovalNotApproved(_) => Reason::RemovalNotApproved,
             Self::BackupFirst(_) => Reason::BackupFirst,
             Self::OutsideWindow(_) => Reason::OutsideWindow,
             Self::GateBefore(GateWait::Closed(..)) | Self::GateAfter(GateWait::Closed(..)) => {

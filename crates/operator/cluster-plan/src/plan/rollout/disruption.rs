@@ -122,15 +122,19 @@ impl<'a> Disruption<'a> {
             .then(|| Blocker::OutsideWindow(closed.message.clone()))
     }
 
-    /// Blocks the upgrade of a control plane node until etcd is backed up. A repair does not wait for that.
-    fn backup(self, input: &RolloutInput<'_>) -> Option<Blocker> {
-        let Self::Update(machine) = self else {
-            return None;
+    /// Blocks the upgrade and the removal of a control plane node until etcd is backed up. A repair does not wait for that.
+    fn backup(self, cluster: &ClusterState<'_>) -> Option<Blocker> {
+        let (machine, backup) = match self {
+            Self::Update(machine)
+                if machine.version_change().is_some_and(|(from, to)| to > from) =>
+            {
+                (machine, cluster.input.awaited_backup?)
+            }
+            Self::Remove(_) => (self.begins(cluster)?, cluster.input.removal_backup?),
+            _ => return None,
         };
-        let is_upgrade = machine.version_change().is_some_and(|(from, to)| to > from);
-        let needs_backup = is_upgrade && machine.is_control_plane() && machine.facts.is_serving();
-        let backup = input.awaited_backup.filter(|_| needs_backup);
-        backup.map(|it| Blocker::BackupFirst(it.to_owned()))
+        (machine.is_control_plane() && machine.facts.is_serving())
+            .then(|| Blocker::BackupFirst(backup.to_owned()))
     }
 
     fn is_gated(self, cluster: &ClusterState<'_>) -> bool {
@@ -223,7 +227,7 @@ pub(super) fn check(
         blockers.extend(
             disruption
                 .window(cluster)
-                .or_else(|| disruption.backup(input)),
+                .or_else(|| disruption.backup(cluster)),
         );
     }
     if blockers.is_empty() && disruption.is_gated(cluster) {

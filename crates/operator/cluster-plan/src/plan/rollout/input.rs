@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::MachineOperation;
-use nico_api::kubernetes_cluster::{Gate, Rollback, RolloutOrder, RolloutStrategy};
+use nico_api::kubernetes_cluster::{Gate, PendingRemoval, Rollback, RolloutOrder, RolloutStrategy};
 use nico_api::machine_operation::OperationType;
 use nico_api::names::MachineName;
 use nico_distribution::Distribution;
@@ -68,6 +68,10 @@ pub struct RolloutInput<'a> {
     pub rollback: Option<&'a Rollback>,
     /// The state of the backup that an upgrade waits for; `None` if it need not wait.
     pub awaited_backup: Option<&'a str>,
+    /// The same for the removal of a control plane node.
+    pub removal_backup: Option<&'a str>,
+    /// The removals that wait for a user.
+    pub pending_removals: &'a [PendingRemoval],
     /// Whether no further change may start.
     pub paused: bool,
     /// The current time.

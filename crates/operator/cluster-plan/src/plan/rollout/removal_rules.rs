@@ -17,6 +17,10 @@ use super::cluster::{ClusterState, RolloutNode};
 /// is down does not wait for other machines.
 pub(super) fn machine(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
     let (input, facts, departure) = (cluster.input, machine.facts, machine.departure);
+    let mut pending = input.pending_removals.iter();
+    if let Some(removal) = pending.find(|it| it.machine == machine.machine.as_str()) {
+        return vec![Blocker::RemovalNotApproved(removal.message.clone())];
+    }
     let is_control_plane = machine.is_control_plane();
     if is_control_plane && facts.has_data == Yes && facts.is_member == No {
         // k3s would rejoin etcd the next time it starts, so the machine has to be stopped at once.

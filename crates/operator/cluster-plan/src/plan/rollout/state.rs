@@ -38,6 +38,8 @@ pub enum State {
     },
     /// No update starts, because the cluster is paused.
     Paused,
+    /// No change starts, because a removal waits for a user.
+    AwaitingApproval,
     /// The update of a machine failed.
     Failed {
         /// The machine.

@@ -354,6 +354,8 @@ impl Case {
             is_new_revision: false,
             order_so_far: None,
             rollback: None,
+            removal_backup: None,
+            pending_removals: &[],
             paused: self.paused,
             closed_window: self.closed_window.as_ref(),
             now: at(NOW),

@@ -53,6 +53,14 @@ impl PlaneCandidates {
         }
     }
 
+    /// The members for which replacements are about to be claimed.
+    pub(super) fn replaced(&self, inventory: &Inventory<'_>, role: Role) -> Vec<MachineName> {
+        match self.free.is_empty() || self.replacements(inventory, role) == 0 {
+            true => vec![],
+            false => self.replaceable(role),
+        }
+    }
+
     /// The members that no longer match the selector but stay for now, with the reasons. Omits those
     /// whose replacements are being claimed.
     pub(super) fn kept(&self, inventory: &Inventory<'_>, role: Role) -> Vec<Kept> {

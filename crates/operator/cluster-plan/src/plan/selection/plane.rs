@@ -5,9 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use nico_api::kubernetes_cluster::Plane;
 use nico_api::names::MachineName;
 
+use crate::naming;
 use crate::observed::{KubeconfigState, Observed, Workload};
+use crate::plan::cluster_init::CLUSTER_NIX;
 use crate::plan::inventory::Inventory;
-use crate::plan::{deletion, etcd};
+use crate::plan::{deletion, etcd, topology};
 use crate::role::Role;
 
 use super::candidates::{Availability, Skipped, check_availability, matching};
@@ -151,10 +153,25 @@ pub(super) fn examine(
                 .filter(|name| !reserved.contains(name))
                 .filter(|name| !examined.members.contains(name) && !examined.leaving.contains(name))
                 .collect();
-            candidates.sort_by_key(|name| {
-                !observed.had_role(&observed.machines[name], role)
-                    && !etcd::was_listed(inventory, name)
+            candidates.sort_by_cached_key(|name| {
+                let machine = &observed.machines[name];
+                let recorded = machine
+                    .status
+                    .as_ref()
+                    .and_then(|it| it.recorded_configuration.as_ref());
+                (
+                    !observed.had_role(machine, role) && !etcd::was_listed(inventory, name),
+                    recorded != Some(&naming::configuration(&observed.name(), name.as_str())),
+                )
             });
+            // On a new server, a spare that is probed first must not take the place of a running member.
+            let is_unprobed = |name: &MachineName| observed.machines[name].status.is_none();
+            if observed.cluster.spec.deletion_protection
+                && observed.configurations.is_empty()
+                && candidates.iter().any(is_unprobed)
+            {
+                candidates.retain(is_unprobed);
+            }
             candidates
         }
     };
@@ -221,14 +238,28 @@ fn in_order_of_choice(
     claimed: BTreeSet<MachineName>,
 ) -> Vec<MachineName> {
     let selected = selected(observed, role);
+    // The status omits the machines whose removal waits. If it is reverted, they return to their places.
+    let is_waiting = observed
+        .cluster
+        .status
+        .iter()
+        .any(|it| !it.pending_removals.is_empty());
+    let mut files = observed
+        .configurations
+        .values()
+        .flat_map(|it| &it.spec.additional_files);
+    let deployed = files
+        .find(|it| it.path == CLUSTER_NIX)
+        .filter(|_| is_waiting);
     let place = |name: &MachineName| {
-        selected
-            .iter()
-            .position(|selected| selected == name.as_str())
-            .unwrap_or(usize::MAX)
+        let place = match deployed.and_then(|it| it.inline.as_deref()) {
+            Some(text) => topology::position(text, name),
+            None => selected.iter().position(|it| it == name.as_str()),
+        };
+        place.unwrap_or(usize::MAX)
     };
     let mut members: Vec<MachineName> = claimed.into_iter().collect();
-    members.sort_by_key(place);
+    members.sort_by_cached_key(place);
     members
 }
 

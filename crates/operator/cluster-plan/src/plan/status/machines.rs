@@ -31,7 +31,10 @@ impl Report<'_> {
             (ConfigurationState::Absent, Some((_, why))) => why.clone(),
             _ => member.waits_for()?,
         };
-        Some(format!("{} {why}", member.machine))
+        Some(match why.strip_prefix("InProgress: ") {
+            Some(activity) => format!("{}: {activity}", member.machine),
+            None => format!("{} {why}", member.machine),
+        })
     }
 
     pub(super) fn machines_selected(&self) -> ConditionState {
@@ -76,7 +79,11 @@ impl Report<'_> {
         let members: Vec<&MachineState> = self.members(role).collect();
         let ready = members.iter().filter(|member| member.is_ready()).count();
         let known = members.iter().filter(|it| self.counts_as_ready(it)).count();
-        let count = format!("{known} of {} machines are ready", plane.desired_count);
+        let count = format!(
+            "{known} of {} {} are ready",
+            plane.desired_count,
+            role.plural()
+        );
         if ready == plane.desired_count {
             let kind = match role {
                 Role::ControlPlane => kind::CONTROL_PLANE_READY,

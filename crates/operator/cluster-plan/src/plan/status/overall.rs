@@ -11,7 +11,9 @@ use crate::naming;
 use crate::observed::{OwnedSecret, Source};
 use crate::plan::configuration::JOIN_TOKEN;
 use crate::plan::history::last_status;
+use crate::plan::listing::list;
 use crate::plan::selection::PlaneSelection;
+use crate::plan::takeover;
 use crate::role::Role;
 
 impl Report<'_> {
@@ -23,6 +25,9 @@ impl Report<'_> {
         planes: [&ConditionState; 2],
         kubeconfig: &ConditionState,
     ) -> ConditionState {
+        if let Some(message) = self.observed.other_server() {
+            return ConditionState::new(false, Reason::ManagedByAnotherServer, message);
+        }
         if let Some(restore) = &self.observed.restore {
             let step = restore.status.as_ref().and_then(|it| it.message.as_deref());
             let message = format!(
@@ -35,6 +40,11 @@ impl Report<'_> {
         if let OwnedSecret::Unusable(problem) = &self.observed.join_token {
             return ConditionState::new(false, problem.reason, &*problem.message);
         }
+        if let Some((reason, message)) =
+            takeover::blocker(self.inventory, &self.assessment.selection, self.now)
+        {
+            return ConditionState::new(false, reason, message);
+        }
         if let Some(why) = self.lost_join_token() {
             return ConditionState::new(false, Reason::SecretNotFound, why);
         }
@@ -43,6 +53,17 @@ impl Report<'_> {
         }
         if let Some((reason, message)) = &self.assessment.adoption.waits_for {
             return ConditionState::new(false, *reason, &**message);
+        }
+        let pending = Vec::from_iter(
+            self.assessment
+                .pending_removals
+                .iter()
+                .map(|it| &it.machine),
+        );
+        if !pending.is_empty() {
+            let command = self.observed.cluster.command("approve");
+            let message = format!("the removal of {} waits for {command}", list(&pending));
+            return ConditionState::new(false, Reason::RemovalNotApproved, message);
         }
         let has_started = self.observed.has_started();
         if has_started && self.is_changing() {
@@ -72,6 +93,7 @@ impl Report<'_> {
         let secret = naming::join_token(&self.observed.name());
         let is_lost = self.observed.join_token == OwnedSecret::Missing
             && !self.observed.cluster.spec.adopted
+            && takeover::recover_token(self.observed).is_none()
             && self.observed.has_token_on_machines()
             && self.observed.secrets.last_copy(&secret).is_none();
         is_lost.then(|| {

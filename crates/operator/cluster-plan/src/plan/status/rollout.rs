@@ -31,7 +31,10 @@ impl Report<'_> {
         );
         let (is_rolling_out, reason, rest) = match &self.assessment.rollout.state {
             State::Joining if self.was_rolling_out() => (true, Reason::Updating, rollout.message),
-            State::Finished | State::Joining => {
+            State::AwaitingApproval if self.was_rolling_out() => {
+                (false, Reason::RemovalNotApproved, rollout.message)
+            }
+            State::Finished | State::Joining | State::AwaitingApproval => {
                 return ConditionState::new(false, Reason::Finished, progress);
             }
             State::Staging => (true, Reason::Staging, rollout.message),
@@ -68,7 +71,7 @@ impl Report<'_> {
         let state = &self.assessment.rollout.state;
         !matches!(
             state,
-            State::Finished | State::Joining | State::Leaving { .. }
+            State::Finished | State::Joining | State::Leaving { .. } | State::AwaitingApproval
         )
     }
 
@@ -134,7 +137,11 @@ fn rollout_message(step: &RolloutPlan) -> String {
     let mut parts = match &step.state {
         State::Finished => vec!["finished".to_owned()],
         State::Joining => vec!["waiting for machines to join".to_owned()],
-        State::Leaving { .. } | State::Paused | State::OutsideWindow | State::GateClosed => vec![],
+        State::Leaving { .. }
+        | State::Paused
+        | State::AwaitingApproval
+        | State::OutsideWindow
+        | State::GateClosed => vec![],
         State::Failed { machine, failure } => {
             vec![
                 failure.describe(machine),

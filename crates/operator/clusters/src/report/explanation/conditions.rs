@@ -150,6 +150,7 @@ fn notice(subject: &Subject<'_>, concern: &Concern, of_machines: &[Notice]) -> O
             | Reason::NodesNotReady
             | Reason::OutsideWindow
             | Reason::Paused
+            | Reason::RemovalNotApproved
             | Reason::Restoring
             | Reason::Staging
             | Reason::Updating
@@ -166,6 +167,13 @@ fn notice(subject: &Subject<'_>, concern: &Concern, of_machines: &[Notice]) -> O
                 message,
                 next_step,
             ))
+        }
+        // The advice to free the machines would lead to their reset.
+        _ if concern.condition == MACHINES_SELECTED
+            && (super::requests::renaming(subject).is_some()
+                || subject.concern(Reason::RemovalNotApproved).is_some()) =>
+        {
+            None
         }
         _ if concern.condition == MACHINES_SELECTED => {
             let next_step = "Add or free the machines, or change the cluster's spec. `nico machines` lists them.";

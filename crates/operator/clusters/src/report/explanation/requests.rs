@@ -16,8 +16,7 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
     if subject.is_deleted() {
         return vec![];
     }
-    let sync = managed_by(&subject.cluster.metadata);
-    let sync = sync.and_then(|it| subject.snapshot.syncs.get(&report.namespace, it));
+    let sync = sync_of(subject);
     let pin = report.rollback.as_ref().map(|pin| {
         let (commit, newer) = (short(&pin.commit), short(&pin.instead_of));
         let cancel = subject.command("rollback", &format!("{} --cancel", report.name));
@@ -40,7 +39,7 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
     });
     let of_sync = [
         sync.and_then(rejection),
-        sync.and_then(|it| removal(subject, it)),
+        renaming(subject).or_else(|| removal(subject, sync?)),
     ];
     of_sync.into_iter().chain([pin, pause]).flatten().collect()
 }
@@ -91,8 +90,31 @@ fn removal(subject: &Subject<'_>, sync: &GitSync) -> Option<Notice> {
         what: format!("{object} was removed from Git"),
         sync: Some(sync.name_any()),
         next_step: format!(
-            "Delete the cluster with `{}`, or put its manifest back.",
+            "Put its manifest back, or delete the cluster and its data with `{}`.",
             sync.removal_command(&object)
+        ),
+        ..Notice::default()
+    })
+}
+
+fn sync_of<'a>(subject: &Subject<'a>) -> Option<&'a GitSync> {
+    let name = managed_by(&subject.cluster.metadata)?;
+    subject.snapshot.syncs.get(&subject.report.namespace, name)
+}
+
+/// The notice for a cluster under its old name, and for the empty one with the new name.
+pub(super) fn renaming(subject: &Subject<'_>) -> Option<Notice> {
+    let (sync, name) = (sync_of(subject)?, &subject.report.name);
+    let mut renamed = sync.status.as_ref()?.renamed_clusters.iter();
+    let (old, new) = renamed.find(|(old, new)| *old == name || *new == name)?;
+    Some(Notice {
+        level: Level::Warning,
+        reason: "RemovedFromGit".to_owned(),
+        what: format!("cluster {old} is named {new} in Git, but a cluster cannot be renamed"),
+        sync: Some(sync.name_any()),
+        next_step: format!(
+            "Revert the commit, and then run {}. Deleting {old} would erase its data.",
+            subject.command("delete", new)
         ),
         ..Notice::default()
     })

@@ -75,6 +75,9 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster, now: Timestamp) 
         activity: activity::summary(inputs.configurations.values().copied()),
         waits_for: concerns(&status),
         warnings: warnings(&status),
+        has_only_local_backups: snapshot.server.has_local_backups
+            && status.revision.is_some()
+            && cluster.spec.backup.iter().all(|it| it.storage.s3.is_none()),
         leaving: inputs.leaving(&shown),
         control_plane,
         data_plane,

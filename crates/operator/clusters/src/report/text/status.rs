@@ -7,6 +7,7 @@ use nico_api::git_sync::Summary;
 use nico_api::kubernetes_cluster::Change;
 use nico_terminal::tree::{Branch, Line, Span, Tone, list, set};
 
+use crate::report::backups::ONLY_LOCAL;
 use crate::report::status::{ClusterReport, MachineReport, StatusReport};
 
 use super::explanation::{ends_with_cause, of_explanations};
@@ -63,6 +64,11 @@ fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
     let mut notes = Vec::from_iter(is_busy.then(|| Span::new(Tone::Plain, &explanation.activity)));
     let warnings = cluster.warnings.iter();
     notes.extend(warnings.map(|it| Span::new(Tone::Busy, format!("warning: {it}"))));
+    notes.extend(
+        cluster
+            .has_only_local_backups
+            .then(|| Span::new(Tone::Faint, ONLY_LOCAL)),
+    );
     // The activity names the blockers of a rollout, but not those of a reboot.
     let reboots = cluster.blockers.iter();
     let reboots = reboots

@@ -44,7 +44,7 @@ pub(super) async fn other_owner(
 }
 
 /// Interrupts a removal that is about to activate the reset configuration on a host that runs
-/// another configuration. The next reconcile releases the Machine.
+/// another configuration, or whose cluster has withdrawn its approval during the build.
 ///
 /// # Errors
 /// [`StepError::Interrupted`], or [`StepError::Departure`] if the host cannot be asked.
@@ -54,6 +54,18 @@ pub(in super::super) async fn verify_owner(
     machine: &Machine,
     session: &Session,
 ) -> Result<(), StepError> {
+    if configuration.is_removal_approved() {
+        let namespace = configuration.namespace().unwrap_or_default();
+        let api: Api<NixosConfiguration> =
+            Api::namespaced(reconciler.context.client.clone(), &namespace);
+        if !api
+            .get(&configuration.name_any())
+            .await?
+            .is_removal_approved()
+        {
+            return Err(StepError::Interrupted("the cluster has stopped the reset"));
+        }
+    }
     match other_owner(reconciler, configuration, machine, session).await? {
         Some(_) => Err(StepError::Interrupted(
             "the host runs another configuration",

@@ -57,14 +57,12 @@ pub(super) fn plan(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) 
         };
         Plan::of(vec![release, Action::RemoveFinalizer])
     };
-    if let Some(duplicate) = machine.duplicate() {
+    if let Some(cause) = machine.duplicate().or(machine.other_server()) {
         let name = configuration.name_any();
         let release = Action::Release {
             machine: machine.clone(),
             left_behind: touched.then(|| {
-                format!(
-                    "NixosConfiguration {name} was removed without changing the host: {duplicate}"
-                )
+                format!("NixosConfiguration {name} was removed without changing the host: {cause}")
             }),
         };
         return Plan::of(vec![release, Action::RemoveFinalizer]);

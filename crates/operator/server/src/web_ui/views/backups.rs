@@ -41,6 +41,7 @@ impl Cluster<'_> {
         html! {
             p.meta { span {
                 @if self.object.spec.backup.is_none() { "For scheduled backups, add " code { "backup: {}" } " to the cluster's spec. " }
+                @if self.report.has_only_local_backups { b { "All backups are on the NICO server's disk. " } "To keep them elsewhere, add " code { "backup.s3" } " to the spec. " }
                 "A backup has no volumes. To restore the last one, run " code { "nico etcd restore " (Text(&self.report.name)) } "."
             } }
         }

@@ -133,6 +133,34 @@ impl<'a> Cluster<'a> {
         ))
     }
 
+    fn gates(&self) -> Option<String> {
+        let gates = &self.object.spec.rollout.as_ref()?.gates;
+        (!gates.is_empty()).then(|| Vec::from_iter(gates.iter().map(|it| &*it.name)).join(", "))
+    }
+
+    fn windows(&self) -> Option<String> {
+        let maintenance = self.object.spec.rollout.as_ref()?.maintenance.as_ref()?;
+        let windows = maintenance.windows.iter().map(|window| {
+            let days = Vec::from_iter(
+                window
+                    .days
+                    .iter()
+                    .map(|it| format!("{it:?}")[..3].to_owned()),
+            );
+            let days = if days.is_empty() {
+                "daily".to_owned()
+            } else {
+                days.join(", ")
+            };
+            format!("{days} {}–{}", window.start, window.end)
+        });
+        Some(format!(
+            "{} ({})",
+            Vec::from_iter(windows).join("; "),
+            maintenance.time_zone
+        ))
+    }
+
     /// Renders the key figures.
     pub(super) fn facts(&self) -> Markup {
         let (ready, total) = self.report.nodes();
@@ -144,6 +172,8 @@ impl<'a> Cluster<'a> {
                 (fact("Last backup", self.report.last_backup.as_ref().map(|it| format!("{} ago", age(it.time.0, self.reports.now)))))
                 (fact("Certificates", self.report.certificate.as_ref().map(|it| format!("until {}", it.not_after.0.strftime("%Y-%m-%d")))))
                 @if let Some(commit) = self.running() { div { dt { "Deployed revision" } dd { (hash(commit)) } } }
+                (fact("Gates", self.gates()))
+                (fact("Windows", self.windows()))
             }
         }
     }

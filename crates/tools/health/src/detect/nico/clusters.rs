@@ -93,6 +93,7 @@ pub(super) fn is_reported(notice: &Notice) -> bool {
         Reason::DrainBlocked,
         Reason::ClusterNotHealthy,
         Reason::GateClosed,
+        Reason::RemovalNotApproved,
         Reason::InvalidSpec,
         Reason::CertificatesExpiring,
     ];

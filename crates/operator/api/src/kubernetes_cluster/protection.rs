@@ -1,0 +1,61 @@
+//! The confirmations that a deletion and a removal need.
+
+use std::collections::BTreeSet;
+
+use kube::ResourceExt;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::KubernetesCluster;
+use crate::labels;
+
+/// A machine whose removal waits for `nico approve`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct PendingRemoval {
+    /// Name of the Machine.
+    pub machine: String,
+    /// The local volumes that would be lost: a claim as `NAMESPACE/NAME`, or a path on the host.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub volumes: Vec<String>,
+    /// The reason why the removal needs an approval.
+    pub message: String,
+}
+
+impl KubernetesCluster {
+    /// Whether a user has confirmed the deletion of this object. A copy of the annotation does not count.
+    pub fn is_deletion_confirmed(&self) -> bool {
+        let confirmed = self.annotations().get(labels::DELETION_CONFIRMED);
+        confirmed.is_some() && confirmed == self.metadata.uid.as_ref()
+    }
+
+    /// Whether a deletion is refused, and leaves the hosts running if it gets through.
+    pub fn is_protected(&self) -> bool {
+        self.spec.deletion_protection && !self.is_deletion_confirmed()
+    }
+
+    /// Whether the cluster is being deleted without a confirmation, and a pause keeps its hosts from being reset.
+    pub fn is_deletion_paused(&self) -> bool {
+        self.metadata.deletion_timestamp.is_some()
+            && self.is_paused()
+            && !self.spec.adopted
+            && !self.is_deletion_confirmed()
+    }
+
+    /// The Machines in the annotation [`labels::APPROVED_REMOVALS`].
+    pub fn approved_removals(&self) -> BTreeSet<&str> {
+        let names = self.annotations().get(labels::APPROVED_REMOVALS);
+        names
+            .into_iter()
+            .flat_map(|it| it.split_whitespace())
+            .collect()
+    }
+
+    /// Returns a `nico` command line about the cluster, in backticks.
+    pub fn command(&self, verb: &str) -> String {
+        let name = self.name_any();
+        match self.metadata.namespace.as_deref() {
+            None | Some("default") => format!("`nico {verb} {name}`"),
+            Some(namespace) => format!("`nico {verb} {name} --namespace {namespace}`"),
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! The notices about changes that NICO does not make, because they could lose data.
+
+use nico_api::explanation::{Level, Notice};
+use nico_api::reason::ClusterReason as Reason;
+
+use super::{Subject, listed};
+
+/// The notice that makes all others irrelevant, because this server does not act on the cluster.
+pub(super) fn other_server(subject: &Subject<'_>) -> Option<Notice> {
+    let concern = subject.concern(Reason::ManagedByAnotherServer)?;
+    Some(Notice {
+        level: Level::Error,
+        reason: concern.reason.clone(),
+        what: "another server manages the cluster".to_owned(),
+        cause: concern.message.clone(),
+        machines: subject
+            .report
+            .machines()
+            .map(|it| it.name.clone())
+            .collect(),
+        next_step:
+            "Use that server, and stop this one. To go back, restore a backup of that server here."
+                .to_owned(),
+        since: Some(concern.since.clone()),
+        ..Notice::default()
+    })
+}
+
+pub(super) fn notices(subject: &Subject<'_>) -> impl Iterator<Item = Notice> {
+    deletion(subject).into_iter().chain(removals(subject))
+}
+
+fn deletion(subject: &Subject<'_>) -> Option<Notice> {
+    let cluster = subject.cluster;
+    cluster.is_deletion_paused().then(|| Notice {
+        level: Level::Warning,
+        reason: Reason::Paused.to_string(),
+        what: "the deletion of the cluster is paused".to_owned(),
+        next_step: format!(
+            "To keep the cluster, run {} and apply its manifest again. To erase it, run {}.",
+            cluster.command("release"),
+            cluster.command("delete")
+        ),
+        since: cluster.metadata.deletion_timestamp.clone(),
+        ..Notice::default()
+    })
+}
+
+fn removals(subject: &Subject<'_>) -> Option<Notice> {
+    let pending = &subject.cluster.status.as_ref()?.pending_removals;
+    let machines = Vec::from_iter(pending.iter().map(|it| it.machine.clone()));
+    let mut causes: Vec<String> = vec![];
+    for removal in pending {
+        let cause = match removal.volumes.is_empty() {
+            true => removal.message.clone(),
+            false => format!("on {}, {}", removal.machine, removal.message),
+        };
+        if !causes.contains(&cause) {
+            causes.push(cause);
+        }
+    }
+    (!pending.is_empty()).then(|| Notice {
+        level: Level::Warning,
+        reason: Reason::RemovalNotApproved.to_string(),
+        what: format!("the removal of {} waits for approval", listed(&machines)),
+        cause: causes.join("; "),
+        next_step: format!(
+            "Revert the change, or confirm it with {}. No other change starts until then.",
+            subject.cluster.command("approve")
+        ),
+        machines,
+        ..Notice::default()
+    })
+}

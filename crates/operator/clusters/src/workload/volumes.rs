@@ -1,0 +1,97 @@
+//! Finds the PersistentVolumes that exist on only one Node.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::core::v1::{
+    Node, NodeSelectorRequirement, NodeSelectorTerm, PersistentVolume,
+};
+use kube::api::ListParams;
+use kube::{Api, Client, ResourceExt};
+
+use crate::observed::LocalVolume;
+
+/// Returns the local volumes by Node name.
+pub(super) async fn read(
+    client: &Client,
+    nodes: &[Node],
+) -> Result<BTreeMap<String, Vec<LocalVolume>>, kube::Error> {
+    let volumes = Api::<PersistentVolume>::all(client.clone());
+    let mut by_node = BTreeMap::<_, Vec<_>>::new();
+    for volume in volumes.list(&ListParams::default()).await? {
+        if let Some((node, volume)) = locate(volume, nodes) {
+            by_node.entry(node).or_default().push(volume);
+        }
+    }
+    Ok(by_node)
+}
+
+/// The node affinity is what local volumes of all kinds have in common, including those of CSI drivers for LVM and ZFS.
+fn locate(volume: PersistentVolume, nodes: &[Node]) -> Option<(String, LocalVolume)> {
+    let spec = volume.spec?;
+    let (claim, terms) = (
+        spec.claim_ref?,
+        spec.node_affinity?.required?.node_selector_terms,
+    );
+    let mut eligible = nodes
+        .iter()
+        .filter(|node| terms.iter().any(|it| selects(it, node)));
+    let node = eligible.next().filter(|_| eligible.next().is_none())?;
+    let volume = LocalVolume {
+        claim: format!("{}/{}", claim.namespace?, claim.name?),
+        path: spec
+            .local
+            .map(|it| it.path)
+            .or(spec.host_path.map(|it| it.path)),
+    };
+    Some((node.name_any(), volume))
+}
+
+fn selects(term: &NodeSelectorTerm, node: &Node) -> bool {
+    let meets = |requirement: &NodeSelectorRequirement, value: Option<&String>| {
+        let is_listed = requirement
+            .values
+            .iter()
+            .flatten()
+            .any(|it| Some(it) == value);
+        match requirement.operator.as_str() {
+            "In" => is_listed,
+            "NotIn" => !is_listed,
+            "DoesNotExist" => value.is_none(),
+            _ => value.is_some(),
+        }
+    };
+    let (mut labels, mut fields) = (
+        term.match_expressions.iter().flatten(),
+        term.match_fields.iter().flatten(),
+    );
+    labels.all(|it| meets(it, node.labels().get(&it.key)))
+        && fields.all(|it| meets(it, node.metadata.name.as_ref()))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    #[test]
+    fn a_volume_is_local_if_only_one_node_can_use_it() {
+        let node =
+            |name| json!({"metadata": {"name": name, "labels": {"lvm/node": name, "zone": "z"}}});
+        let nodes = ["a", "b"].map(|it| from_value(node(it)).unwrap());
+        for (kind, key, values, expected) in [
+            ("matchExpressions", "lvm/node", vec!["b"], Some("b")),
+            ("matchFields", "metadata.name", vec!["a"], Some("a")),
+            ("matchExpressions", "lvm/node", vec!["a", "b"], None),
+            ("matchExpressions", "zone", vec!["z"], None),
+        ] {
+            let term = json!({kind: [{"key": key, "operator": "In", "values": values}]});
+            let volume = json!({"spec": {
+                "claimRef": {"namespace": "shop", "name": "data"},
+                "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}},
+            }});
+            let found = locate(from_value(volume).unwrap(), &nodes);
+            assert_eq!(found.map(|(node, _)| node).as_deref(), expected, "{term}");
+        }
+    }
+}
