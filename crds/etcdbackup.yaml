@@ -62,6 +62,7 @@ spec:
                 - Upgrade
                 - Deletion
                 - Removal
+                - Restore
                 type: string
             required:
             - clusterRef

@@ -141,6 +141,9 @@ spec:
                 items:
                   type: string
                 type: array
+              restartsPods:
+                description: Whether all containers are restarted, because etcd's revision cannot be raised.
+                type: boolean
               startedAt:
                 description: Time at which the approved restore started.
                 format: date-time
@@ -153,6 +156,12 @@ spec:
                 - Restoring
                 - Completing
                 - Undoing
+                nullable: true
+                type: string
+              undoBackup:
+                description: >-
+                  The EtcdBackup of the data that the restore replaces. Restoring it undoes the
+                  restore.
                 nullable: true
                 type: string
             type: object

@@ -347,6 +347,11 @@ spec:
                   rule: "!has(self.count) || self.count == 0 || (has(self.machines) && size(self.machines) > 0) || has(self.machineSelector)"
                 - message: dataPlane.machineSelector requires count
                   rule: "!has(self.machineSelector) || (has(self.machines) && size(self.machines) > 0) || has(self.count)"
+              defragmentEtcd:
+                description: >-
+                  Whether NICO defragments an etcd member when that pays, at most once a day and
+                  only in a maintenance window.
+                type: boolean
               deletionProtection:
                 description: |-
                   Protects the cluster's data. Only `nico delete` resets the hosts. The removal of a node with local
@@ -903,6 +908,7 @@ spec:
                       - Reboot
                       - Remove
                       - Join
+                      - Defragment
                       type: string
                     machine:
                       description: The Machine whose change is blocked. Absent if the whole rollout is blocked.
@@ -1130,6 +1136,16 @@ spec:
                       - name
                       type: object
                     type: array
+                  quotaBytes:
+                    description: Size at which that member refuses writes.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  sizeBytes:
+                    description: Size of the database of the member that is closest to its quota.
+                    format: int64
+                    nullable: true
+                    type: integer
                 required:
                 - members
                 type: object

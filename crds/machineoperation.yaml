@@ -39,7 +39,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, the removal of an etcd member, or joining a cluster."
+        description: "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, the removal or defragmentation of an etcd member, or joining a cluster."
         properties:
           spec:
             description: The operation to run, and its target Machine.
@@ -106,6 +106,7 @@ spec:
                 - RestartKubernetes
                 - RemoveEtcdMember
                 - Join
+                - DefragmentEtcd
                 type: string
             required:
             - machineRef

@@ -78,6 +78,7 @@ spec:
                 - Upgrade
                 - Deletion
                 - Removal
+                - Restore
                 type: string
             required:
             - clusterRef
@@ -353,6 +354,9 @@ spec:
                 items:
                   type: string
                 type: array
+              restartsPods:
+                description: Whether all containers are restarted, because etcd's revision cannot be raised.
+                type: boolean
               startedAt:
                 description: Time at which the approved restore started.
                 format: date-time
@@ -365,6 +369,12 @@ spec:
                 - Restoring
                 - Completing
                 - Undoing
+                nullable: true
+                type: string
+              undoBackup:
+                description: >-
+                  The EtcdBackup of the data that the restore replaces. Restoring it undoes the
+                  restore.
                 nullable: true
                 type: string
             type: object
@@ -729,6 +739,11 @@ spec:
                   rule: "!has(self.count) || self.count == 0 || (has(self.machines) && size(self.machines) > 0) || has(self.machineSelector)"
                 - message: dataPlane.machineSelector requires count
                   rule: "!has(self.machineSelector) || (has(self.machines) && size(self.machines) > 0) || has(self.count)"
+              defragmentEtcd:
+                description: >-
+                  Whether NICO defragments an etcd member when that pays, at most once a day and
+                  only in a maintenance window.
+                type: boolean
               deletionProtection:
                 description: |-
                   Protects the cluster's data. Only `nico delete` resets the hosts. The removal of a node with local
@@ -1285,6 +1300,7 @@ spec:
                       - Reboot
                       - Remove
                       - Join
+                      - Defragment
                       type: string
                     machine:
                       description: The Machine whose change is blocked. Absent if the whole rollout is blocked.
@@ -1512,6 +1528,16 @@ spec:
                       - name
                       type: object
                     type: array
+                  quotaBytes:
+                    description: Size at which that member refuses writes.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  sizeBytes:
+                    description: Size of the database of the member that is closest to its quota.
+                    format: int64
+                    nullable: true
+                    type: integer
                 required:
                 - members
                 type: object
@@ -2240,7 +2266,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, the removal of an etcd member, or joining a cluster."
+        description: "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, the removal or defragmentation of an etcd member, or joining a cluster."
         properties:
           spec:
             description: The operation to run, and its target Machine.
@@ -2307,6 +2333,7 @@ spec:
                 - RestartKubernetes
                 - RemoveEtcdMember
                 - Join
+                - DefragmentEtcd
                 type: string
             required:
             - machineRef

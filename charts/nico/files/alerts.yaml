@@ -49,6 +49,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The etcd backups of {{ $labels.namespace }}/{{ $labels.cluster }} fail or are overdue. See `nico etcd backups`."
+      - alert: NicoEtcdNearlyFull
+        expr: max by (namespace, cluster) (nico_etcd_size_bytes / nico_etcd_quota_bytes) >= 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The etcd of {{ $labels.namespace }}/{{ $labels.cluster }} is nearly full. Run `nico etcd defrag`."
       - alert: NicoCertificateExpiring
         expr: max by (namespace, cluster) (nico_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
         for: 1h

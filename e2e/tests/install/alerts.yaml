@@ -17,6 +17,8 @@ tests:
       - {series: 'nico_certificate_expiry_timestamp_seconds', values: 31536000x120}
       - {series: 'nico_kubeconfig_expiry_timestamp_seconds', values: 31536000x120}
       - {series: 'nico_etcd_backup_failing', values: 1x10 0x110}
+      - {series: 'nico_etcd_size_bytes', values: 79x120}
+      - {series: 'nico_etcd_quota_bytes', values: 100x120}
     promql_expr_test:
       - expr: max by (alertname) (max_over_time(ALERTS{alertstate="firing"}[2h]))
         eval_time: 2h
@@ -36,6 +38,8 @@ tests:
       - {series: 'nico_certificate_expiry_timestamp_seconds', values: 604800x120}
       - {series: 'nico_kubeconfig_expiry_timestamp_seconds', values: 604800x120}
       - {series: 'nico_etcd_backup_failing', values: 1x120}
+      - {series: 'nico_etcd_size_bytes', values: 80x120}
+      - {series: 'nico_etcd_quota_bytes', values: 100x120}
     promql_expr_test:
       - expr: max by (alertname) (max_over_time(ALERTS{alertstate="firing"}[2h]))
         eval_time: 2h
@@ -49,3 +53,4 @@ tests:
           - {labels: '{alertname="NicoCertificateExpiring"}', value: 1}
           - {labels: '{alertname="NicoKubeconfigExpiring"}', value: 1}
           - {labels: '{alertname="NicoBackupFailing"}', value: 1}
+          - {labels: '{alertname="NicoEtcdNearlyFull"}', value: 1}

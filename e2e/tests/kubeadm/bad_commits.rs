@@ -108,10 +108,10 @@ const BAD: &[(Commit, &str)] = &[
     (
         commit(
             "Mistype the CNI plugin",
-            ("node.nix", r#"type = "ptp"#),
-            "p",
+            ("node.nix", r#"type = "flannel"#),
+            "l",
         ),
-        "ptpp",
+        "flannell",
     ),
     (
         commit(

@@ -16,7 +16,8 @@ use crate::output::Screen;
 
 /// Restart or reboot one node after another.
 ///
-/// A restart also renews the certificates. Each node is drained and checked as in a rollout, control plane nodes first.
+/// A restart renews the certificates of kubeadm and k0s, and those of k3s and RKE2 that expire within 120 days.
+/// Each node is drained and checked as in a rollout, control plane nodes first.
 /// The restart stops at the first node that fails. Run the command again to continue with the remaining nodes.
 #[derive(Args)]
 pub(crate) struct Arguments {

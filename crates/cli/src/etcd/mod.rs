@@ -1,6 +1,7 @@
-//! `nico etcd`: backups of a cluster's etcd, restores, and the recovery from a lost quorum.
+//! `nico etcd`: backups of a cluster's etcd, restores, the recovery from a lost quorum, and defragmentation.
 
 mod backups;
+mod defrag;
 mod restore;
 mod verify;
 
@@ -15,12 +16,13 @@ use kube::api::PostParams;
 use kube::core::NamespaceResourceScope;
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Resource, ResourceExt};
+use nico_terminal::text::printable;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::connection::Management;
 
-/// Back up and restore the etcd of a cluster.
+/// Back up, restore and defragment the etcd of a cluster.
 ///
 /// A backup has every Kubernetes object of the cluster, and its CAs and token, but no volumes. To back up the NICO
 /// server itself, use `nico backup`.
@@ -37,6 +39,7 @@ enum Command {
     Verify(verify::Arguments),
     Restore(restore::Restore),
     Recover(restore::Recover),
+    Defrag(defrag::Defrag),
 }
 
 pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
@@ -45,6 +48,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         Command::Backups(arguments) => backups::list(arguments).await,
         Command::Verify(arguments) => verify::run(&arguments),
         Command::Restore(arguments) => restore::restore(arguments).await,
+        Command::Defrag(arguments) => defrag::run(arguments).await,
         Command::Recover(arguments) => restore::recover(arguments).await,
     }
 }
@@ -62,6 +66,7 @@ trait Request:
 
 impl Request for nico_api::EtcdBackup {}
 impl Request for nico_api::EtcdRestore {}
+impl Request for nico_api::MachineOperation {}
 
 /// Creates the request for the current second, which is part of its name, or for the next second that is free.
 async fn submit<K: Request>(
@@ -102,4 +107,9 @@ async fn follow<K: Request>(
             Ok(_) => bail!("{} {name} was deleted", K::kind(&())),
         }
     }
+}
+
+/// Makes a message from a host safe to print, and indents its further lines.
+fn indented(message: &str) -> String {
+    Vec::from_iter(message.lines().map(printable)).join("\n  ")
 }

@@ -4,6 +4,8 @@ use anyhow::{Context, ensure};
 use clap::Args;
 use kube::ResourceExt;
 use kube::api::{DeleteParams, Patch, PatchParams};
+use nico_api::etcd_backup::Trigger;
+use nico_api::etcd_restore::RestoreStep;
 use nico_api::machine_operation::OperationPhase;
 use nico_api::references::LocalReference;
 use nico_api::{EtcdRestore, EtcdRestoreSpec, labels};
@@ -11,7 +13,7 @@ use nico_clusters::report::text::sentence;
 use nico_terminal::text::printable;
 use serde_json::json;
 
-use super::{backups, follow, submit};
+use super::{backups, follow, indented, submit};
 use crate::clusters::announce;
 use crate::connection::{Connection, Management, cluster_name};
 use crate::output::Screen;
@@ -19,15 +21,18 @@ use crate::output::Screen;
 /// Restore a cluster from an etcd backup.
 ///
 /// Checks the backup, shows the plan, and asks. The cluster continues on the control plane machines in its spec,
-/// which may be empty or new, with the CAs of the backup. Every change since the backup is lost. If the restore
+/// which may be empty or new, with the CAs of the backup. A working etcd is backed up first. If the restore
 /// fails, the nodes return to their old data.
 #[derive(Args)]
 pub(super) struct Restore {
     #[command(flatten)]
     common: Common,
-    /// Name of the backup, from `nico etcd backups`. Defaults to the cluster's last successful one.
+    /// Name of the backup, from `nico etcd backups`. Defaults to the cluster's last successful one that no restore took.
     #[arg(value_name = "BACKUP")]
     backup: Option<String>,
+    /// Do not back up the current data first.
+    #[arg(long)]
+    skip_backup: bool,
 }
 
 /// Recover a cluster whose etcd has lost its quorum.
@@ -58,28 +63,43 @@ struct Common {
     connection: Connection,
 }
 
-pub(super) async fn restore(Restore { common, backup }: Restore) -> anyhow::Result<()> {
+pub(super) async fn restore(
+    Restore {
+        common,
+        backup,
+        skip_backup,
+    }: Restore,
+) -> anyhow::Result<()> {
     let (management, name) = (common.connection.open_for_changes().await?, &common.cluster);
     let backup = match backup {
         Some(backup) => backup,
         None => {
             let all = backups::of(&management, Some(name)).await?;
-            let last = all.iter().find(|it| it.is_good());
+            let last = all
+                .iter()
+                .find(|it| it.is_good() && it.spec.trigger != Trigger::Restore);
             last.with_context(|| format!("cannot restore {name}: it has no successful backup"))?
                 .name_any()
         }
     };
-    run(&management, &common, Some(backup)).await
+    run(&management, &common, Some(backup), skip_backup).await
 }
 
 pub(super) async fn recover(Recover { common }: Recover) -> anyhow::Result<()> {
-    run(&common.connection.open_for_changes().await?, &common, None).await
+    run(
+        &common.connection.open_for_changes().await?,
+        &common,
+        None,
+        false,
+    )
+    .await
 }
 
 async fn run(
     management: &Management,
     common: &Common,
     backup: Option<String>,
+    skip_backup: bool,
 ) -> anyhow::Result<()> {
     let (name, api) = (&common.cluster, management.api::<EtcdRestore>());
     let cluster = management.cluster(name).await?;
@@ -93,7 +113,14 @@ async fn run(
         backup_ref: backup.map(|name| LocalReference { name }),
         machine_ref: common.machine.clone().map(|name| LocalReference { name }),
     };
-    let restore = submit(management, |time| EtcdRestore::request(spec.clone(), time)).await?;
+    let request = |time| {
+        let mut request = EtcdRestore::request(spec.clone(), time);
+        request
+            .annotations_mut()
+            .extend(skip_backup.then(|| (labels::SKIP_BACKUP.to_owned(), "true".to_owned())));
+        request
+    };
+    let restore = submit(management, request).await?;
     let id = restore.name_any();
     let has_plan = |it: &EtcdRestore| it.status.iter().any(|it| it.step.is_some());
     let confirmed = async {
@@ -145,13 +172,18 @@ async fn show_progress(
     let mut shown = String::new();
     let show = |it: &EtcdRestore| {
         let status = it.status.clone().unwrap_or_default();
-        let message = printable(&status.message.unwrap_or_default());
+        let message = indented(&status.message.unwrap_or_default());
         let cluster = &it.spec.cluster_ref.name;
         ensure!(
             it.phase() != OperationPhase::Failed,
             "cannot {verb} {cluster}: {message}"
         );
         let is_done = it.is_finished() || is_done(it);
+        // The cause follows as the error.
+        let message = match status.step {
+            Some(RestoreStep::Undoing) => "this has failed, and is being undone".to_owned(),
+            _ => message,
+        };
         if !is_done && message != shown && (it.is_running() || status.step.is_none()) {
             Screen::new().say(&sentence(&message))?;
             shown = message;

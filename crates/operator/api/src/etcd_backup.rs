@@ -74,6 +74,8 @@ pub enum Trigger {
     Deletion,
     /// A control plane node is about to leave.
     Removal,
+    /// A restore is about to replace the data.
+    Restore,
 }
 
 /// The progress of a backup, and then its contents and location.

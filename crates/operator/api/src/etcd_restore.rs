@@ -101,6 +101,12 @@ pub struct EtcdRestoreStatus {
     /// The machines of the backup that no longer belong to the cluster. Their Nodes are deleted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub departed_machines: Vec<String>,
+    /// The EtcdBackup of the data that the restore replaces. Restoring it undoes the restore.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undo_backup: Option<String>,
+    /// Whether all containers are restarted, because etcd's revision cannot be raised.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub restarts_pods: bool,
     /// Time at which the approved restore started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started_at: Option<Time>,
@@ -149,9 +155,12 @@ pub struct Mark {
     /// The UID of a restore that could not tell its first node that it has succeeded. The host keeps that data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keeps: Option<String>,
+    /// Whether the host's containers are restarted when it returns.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub restarts_pods: bool,
 }
 
-/// The part of a control plane node in a restore.
+/// The part of a node in a restore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Part {
     /// The node becomes the first member of etcd.
@@ -160,6 +169,10 @@ pub enum Part {
     Stopped,
     /// The restore has ended. The node starts again, and is emptied before that if its data is stale.
     Returning,
+    /// The node has been emptied, and joins with the system that it runs.
+    Rejoining,
+    /// The node is a worker that has not noticed the restore yet.
+    Worker,
 }
 
 impl Mark {
@@ -170,7 +183,17 @@ impl Mark {
 
     /// Whether a restore keeps a Machine out of its cluster.
     pub fn excludes(machine: &Machine) -> bool {
-        Self::of(machine).is_some_and(|it| it.part != Part::First)
+        Self::of(machine).is_some_and(|it| matches!(it.part, Part::Stopped | Part::Returning))
+    }
+
+    /// Whether a restore has emptied a Machine, which has not been seen in etcd since.
+    pub fn is_rejoining(machine: &Machine) -> bool {
+        Self::of(machine).is_some_and(|it| it.part == Part::Rejoining)
+    }
+
+    /// Whether any etcd data on a Machine is that of its cluster.
+    pub fn is_current(machine: &Machine) -> bool {
+        Self::of(machine).is_none_or(|it| it.part == Part::Rejoining)
     }
 }
 

@@ -144,7 +144,7 @@ pub const REMOVAL_APPROVED: &str = "nico.homystack.com/removal-approved";
 /// erasing the disk again after that full install failed or its outcome is unknown.
 pub const REPEAT_FULL_INSTALL: &str = "nio.homystack.com/repeat-full-install";
 
-/// Annotation on a control plane Machine during and after an EtcdRestore: its [`Mark`](crate::etcd_restore::Mark),
+/// Annotation on a Machine during and after an EtcdRestore: its [`Mark`](crate::etcd_restore::Mark),
 /// as JSON. It is removed once the host may take part in its cluster again. A label with the same name and the value
 /// `true` accompanies it.
 pub const RESTORE: &str = "nico.homystack.com/restore";
@@ -155,6 +155,7 @@ pub const DELETION_CONFIRMED: &str = "nico.homystack.com/deletion-confirmed";
 /// takes out each one that has left, or is no longer leaving.
 pub const APPROVED_REMOVALS: &str = "nico.homystack.com/approved-removals";
 /// Annotation with the value `true` on a KubernetesCluster: its deletion does not wait for a backup.
+/// On an EtcdRestore, it skips the backup of the data that is replaced.
 pub const SKIP_BACKUP: &str = "nico.homystack.com/skip-backup";
 
 /// Label with the value [`PENDING`] on a Machine that has been enrolled but not yet accepted.

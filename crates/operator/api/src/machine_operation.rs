@@ -23,7 +23,7 @@ use crate::references::LocalReference;
     derive = "Default",
     derive = "PartialEq",
     doc = "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, the \
-     removal of an etcd member, or joining a cluster.",
+     removal or defragmentation of an etcd member, or joining a cluster.",
     printcolumn(
         name = "Machine",
         type_ = "string",
@@ -119,6 +119,8 @@ pub enum OperationType {
     /// Creates short-lived join credentials on a control plane, and passes them to the host's
     /// `/etc/nico/kubernetes/join`. The credentials are not stored.
     Join,
+    /// Compacts etcd, defragments the host's member, and disarms the alarm `NOSPACE`.
+    DefragmentEtcd,
 }
 
 /// The progress and the result of an operation.
@@ -157,12 +159,25 @@ pub enum OperationPhase {
     Failed,
 }
 
+impl MachineOperationSpec {
+    /// Returns the spec that defragments the etcd member of a Machine.
+    pub fn defragmentation(machine: &str) -> Self {
+        Self {
+            machine_ref: LocalReference {
+                name: machine.to_owned(),
+            },
+            type_: OperationType::DefragmentEtcd,
+            ..Self::default()
+        }
+    }
+}
+
 impl OperationType {
     /// Whether the operation takes the host's node down.
     pub fn is_disruptive(self) -> bool {
         match self {
             Self::Reboot | Self::RestartKubernetes => true,
-            Self::RemoveEtcdMember | Self::Join => false,
+            Self::RemoveEtcdMember | Self::Join | Self::DefragmentEtcd => false,
         }
     }
 }

@@ -183,6 +183,7 @@ reasons! {
         ApiServerNotReady = "The API server on a control plane node is not ready, although its Node is Ready or it needs no Node.",
         EtcdMembersHealthy = "Every etcd member votes and is healthy.",
         EtcdDegraded = "etcd has a quorum, but a member is unhealthy, has an alarm, or is still a learner.",
+        EtcdReadOnly = "etcd has an alarm, so the workload cluster refuses writes.",
         EtcdQuorumLost = "At least half of the etcd members are down, so the workload cluster's control plane is unavailable.",
         EtcdNotObserved = "NICO cannot read the etcd member list: the distribution is unknown, it uses another datastore, or no control plane node responds.",
         NotStarted = "There is nothing to roll out yet.",

@@ -7,6 +7,7 @@
 //! | `snapshot.db` | etcd's snapshot, which ends with its own SHA-256 |
 
 mod snapshot;
+mod token;
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 
@@ -19,12 +20,14 @@ use sha2::{Digest, Sha256};
 
 use crate::keys::Keys;
 use snapshot::Responses;
+use token::BootstrapKey;
 
 /// The version of the format.
 const FORMAT: u32 = 1;
 
 const MANIFEST: &str = "backup.json";
 const SNAPSHOT: &str = "snapshot.db";
+const TOKEN: &str = "files/token";
 const CA_FILES: [&str; 2] = ["files/tls/server-ca.crt", "files/pki/ca.crt"];
 
 /// The most that a host may print before its snapshot, and the size limit of the manifest.
@@ -50,6 +53,11 @@ pub struct Manifest {
     /// A hash of the cluster's CA, if the backup has it. It is computed from the files, so older backups have it too.
     #[serde(skip)]
     pub incarnation: Option<String>,
+    /// The alarms of etcd, which the snapshot keeps.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) alarms: Vec<String>,
+    #[serde(skip)]
+    pub(crate) snapshot_bytes: u64,
 }
 
 /// Derives an incarnation from something that identifies a cluster.
@@ -74,6 +82,7 @@ pub(crate) fn write(
     let ca = files.iter().find(|(path, _)| CA_FILES.contains(&&**path));
     manifest.incarnation = ca.map(|(_, data)| incarnation(data));
     let snapshot = Responses::start(host)?;
+    manifest.snapshot_bytes = snapshot.size();
 
     let mut archive = tar::Builder::new(keys.encrypt(output)?);
     let mut append = |path: &str, size: u64, data: &mut dyn Read| {
@@ -110,6 +119,7 @@ fn read_header(
         match line.split_once(": ") {
             Some(("backup-distribution", name)) => manifest.distribution = known(name),
             Some(("backup-version", version)) => manifest.kubernetes_version = known(version),
+            Some(("backup-alarm", name)) => manifest.alarms.push(name.to_owned()),
             Some(("backup-file", file)) => {
                 let (path, data) = file.split_once(' ').unwrap_or((file, ""));
                 let data = BASE64_STANDARD
@@ -138,7 +148,7 @@ pub(crate) fn decrypt<R: Read>(backup: R, keys: &Keys) -> io::Result<impl Read +
     })
 }
 
-/// Reads a whole backup, and checks its encryption and the hash of its snapshot.
+/// Reads a whole backup, and checks its encryption, the hash of its snapshot, and that its token opens the snapshot.
 pub(crate) fn verify(backup: impl Read, keys: &Keys) -> io::Result<Manifest> {
     let mut archive = tar::Archive::new(decrypt(backup, keys)?);
     let manifest = read_entries(&mut archive).map_err(explain)?;
@@ -160,7 +170,8 @@ pub fn verify_file(backup: impl Read, identities: &[Identity]) -> io::Result<Man
 }
 
 fn read_entries(archive: &mut tar::Archive<impl Read>) -> io::Result<Manifest> {
-    let (mut manifest, mut has_snapshot) = (None::<Manifest>, false);
+    let (mut manifest, mut size) = (None::<Manifest>, None);
+    let (mut token, mut key) = (None, BootstrapKey::default());
     for entry in archive.entries()? {
         let entry = entry?;
         let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
@@ -178,14 +189,29 @@ fn read_entries(archive: &mut tar::Archive<impl Read>) -> io::Result<Manifest> {
             let mut certificate = vec![];
             entry.take(MAX_HEADER_BYTES).read_to_end(&mut certificate)?;
             manifest.incarnation = Some(incarnation(&certificate));
+        } else if path == TOKEN {
+            token = Some(io::read_to_string(entry.take(MAX_HEADER_BYTES))?);
         } else if path == SNAPSHOT {
-            snapshot::check_hash(entry.size(), entry)?;
-            has_snapshot = true;
+            size = Some(entry.size());
+            snapshot::check_hash(entry.size(), entry, |chunk| key.search(chunk))?;
         }
     }
-    manifest
-        .filter(|_| has_snapshot)
-        .ok_or_else(|| invalid("it has no snapshot"))
+    let (manifest, snapshot_bytes) = manifest
+        .zip(size)
+        .ok_or_else(|| invalid("it has no snapshot"))?;
+    if token.is_some_and(|it| !key.is_opened_by(&it)) {
+        return Err(io::Error::other(
+            "its token does not open its snapshot, because the token was being rotated",
+        ));
+    } else if manifest.alarms.iter().any(|it| it == "CORRUPT") {
+        return Err(io::Error::other(
+            "etcd had the alarm CORRUPT when it was taken",
+        ));
+    }
+    Ok(Manifest {
+        snapshot_bytes,
+        ..manifest
+    })
 }
 
 /// Words the errors that the libraries report for a broken file. Those of the storage stay as they are.

@@ -53,6 +53,27 @@ impl Hosts {
             .to_owned())
     }
 
+    /// Runs a script, and returns the value in its line `KEY: VALUE`.
+    pub(crate) async fn ask(
+        &self,
+        machine: &Machine,
+        task: &str,
+        script: &str,
+        key: &str,
+    ) -> Result<String, Error> {
+        let output = self.run(machine, task, script).await?;
+        let value = output
+            .lines()
+            .find_map(|it| it.strip_prefix(key)?.strip_prefix(':'));
+        let missing = || {
+            Error::Interrupted(format!(
+                "cannot {task} {}: its output is incomplete",
+                machine.name_any()
+            ))
+        };
+        Ok(value.ok_or_else(missing)?.trim().to_owned())
+    }
+
     /// Runs a script, and returns its output. `task` fits into "cannot TASK MACHINE".
     pub(crate) async fn run(
         &self,

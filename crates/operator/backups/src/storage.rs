@@ -305,7 +305,15 @@ fn cannot<E: std::error::Error + 'static>(task: impl Into<String>) -> impl FnOnc
         let causes =
             std::iter::successors(Some(&error as &dyn std::error::Error), |it| it.source());
         let cause = causes.last().map(ToString::to_string).unwrap_or_default();
-        Error::Failed(format!("cannot {}: {}", task.into(), without_xml(&cause)))
+        let advice = match cause.contains("AuthorizationHeaderMalformed") {
+            true => "; set `backup.s3.region` to the region of the server",
+            false => "",
+        };
+        Error::Failed(format!(
+            "cannot {}: {}{advice}",
+            task.into(),
+            without_xml(&cause)
+        ))
     }
 }
 

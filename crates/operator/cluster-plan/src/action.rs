@@ -215,6 +215,13 @@ pub enum Action {
         /// The operation.
         operation: Box<MachineOperation>,
     },
+    /// Creates the MachineOperation that defragments an etcd member, without an approval.
+    RequestDefragmentation {
+        /// The machine.
+        machine: MachineName,
+        /// The operation.
+        operation: Box<MachineOperation>,
+    },
     /// Allows a MachineOperation to start.
     ApproveOperation {
         /// The machine.

@@ -29,6 +29,11 @@ pub fn etcd_member_removal(cluster: &str, member: nico_etcd::MemberId) -> String
     shorten(format!("{cluster}-remove-etcd-{member}"), MAX_NAME)
 }
 
+/// Name of the MachineOperation with which a cluster defragments a machine's etcd member.
+pub(crate) fn defragmentation(cluster: &str, machine: &str) -> String {
+    shorten(format!("{cluster}-defrag-{machine}"), MAX_NAME)
+}
+
 /// Name of the MachineOperation for one attempt to join a machine: `<cluster>-join-<machine>-<attempt>`.
 pub fn join(cluster: &str, machine: &str, attempt: u32) -> String {
     let suffix = format!("-{attempt}");

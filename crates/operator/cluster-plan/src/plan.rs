@@ -23,7 +23,7 @@
 //! - [`restart`]: the machines that need a restart; `certificates`: those whose certificates are due
 //! - [`window`]: whether a maintenance window is open; `reboots`: the updates that may reboot their machine
 //! - [`rollback`]: the pin to an earlier commit
-//! - `backups`: when etcd is backed up; `restore`: the cluster's part in a restore
+//! - `backups`, `defragmentation`: when etcd gets them; `restore`: the cluster's part in a restore
 //! - [`deletion`]: the deletion of a cluster; `recreation`: configurations that someone else has deleted
 //! - [`actions`]: the ordered actions; `moves`, `operations`: those of the rollout; `requeue`: the next reconcile
 //! - [`history`]: the last rollout; [`status`]: the new status
@@ -41,6 +41,7 @@ pub mod baseline;
 mod certificates;
 pub mod cluster_init;
 pub mod configuration;
+mod defragmentation;
 pub mod deletion;
 mod disk;
 pub mod disruptive_operation;

@@ -1,8 +1,9 @@
 //! Reads the components of the nodes that are being updated, which the health check compares.
 //!
 //! - [`units`]: systemd units, over SSH; [`pods`]: static Pods and those of DaemonSets
-//! - [`tests_on_node`]: starts a Pod, and connects to it and to the kubelet
+//! - [`tests_on_node`]: starts a Pod, and connects to the kubelet; [`pod_network`]: connects to that Pod
 
+mod pod_network;
 mod pods;
 mod tests_on_node;
 mod units;
@@ -135,7 +136,7 @@ async fn examine(
         let read = units::read(sources.hosts, machine.ok_or("its Machine does not exist")?).await;
         units.insert((Instant::now(), read)).1.clone()
     };
-    let of_node = of_node(sources.workload_cluster, subject, tests, is_baseline);
+    let of_node = of_node(sources, subject, tests, is_baseline);
     let (units, pods) = tokio::join!(of_host, of_node);
     let units = units.map_err(|cause| format!("its systemd units cannot be read: {cause}"))?;
     let pods = pods.map_err(|cause| format!("its Pods cannot be read: {cause}"))?;
@@ -143,7 +144,7 @@ async fn examine(
 }
 
 async fn of_node(
-    client: &Client,
+    sources: Sources<'_>,
     subject: &Subject,
     tests: &mut Tests,
     is_baseline: bool,
@@ -154,7 +155,7 @@ async fn of_node(
     let started = Instant::now();
     let mut is_awaited = node.has_runtime;
     while is_awaited {
-        limited(tests.advance(client, &node.name, &subject.version)).await?;
+        tests.advance(sources, subject, &node.name).await?;
         is_awaited = is_baseline && tests.is_pending() && started.elapsed() < BASELINE_TIMEOUT;
         if is_awaited {
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -171,7 +172,7 @@ async fn of_node(
             );
         }
     }
-    let pods = limited(pods::read(client, node)).await?;
+    let pods = limited(pods::read(sources.workload_cluster, node)).await?;
     Ok([tests, pods].concat())
 }
 

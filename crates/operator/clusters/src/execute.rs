@@ -195,6 +195,7 @@ impl<'a> Executor<'a> {
             }
             Action::RemoveEtcdMember { operation, .. }
             | Action::RequestJoin { operation, .. }
+            | Action::RequestDefragmentation { operation, .. }
             | Action::RequestRestart { operation, .. } => self.create_if_absent(&**operation).await,
             Action::DeleteEtcdObject { name, uid } => {
                 k0s::delete_objects(&self.workload_cluster()?, name, uid)

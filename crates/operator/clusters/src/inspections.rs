@@ -7,13 +7,13 @@ use std::time::{Duration, Instant};
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::Machine;
+use nico_api::machine_operation::OperationType::{DefragmentEtcd, Join};
 use nico_api::names::MachineName;
 use nico_distribution::{EarlierCluster, Inspection, script};
 use nico_runtime::causes::chain;
 
 use crate::kubeconfig::{Hosts, Script};
 use crate::observed::Observed;
-use crate::plan::join::is_join;
 use crate::plan::{queries, readiness};
 
 /// Time for which an error is cached. Each attempt on a powered-off host costs a full timeout.
@@ -36,25 +36,27 @@ type Cache = BTreeMap<MachineName, Entry>;
 struct Progress {
     /// Whether the machine's configuration is applied.
     is_applied: bool,
-    /// The uid of the last join that has finished.
-    last_join: Option<String>,
+    /// The uid of the last join or defragmentation that has finished.
+    last_operation: Option<String>,
 }
 
 impl Progress {
     fn of(observed: &Observed, name: &MachineName) -> Self {
         let mut operations = observed.operations.iter();
-        let last_join = operations.rfind(|it| {
-            is_join(it) && it.is_finished() && it.spec.machine_ref.name == name.as_str()
+        let last_operation = operations.rfind(|it| {
+            matches!(it.spec.type_, Join | DefragmentEtcd)
+                && it.is_finished()
+                && it.spec.machine_ref.name == name.as_str()
         });
         Self {
             is_applied: (observed.configuration_of(name)).is_some_and(readiness::is_applied),
-            last_join: last_join.and_then(|it| it.metadata.uid.clone()),
+            last_operation: last_operation.and_then(|it| it.metadata.uid.clone()),
         }
     }
 
     fn has_advanced(&self, before: &Self) -> bool {
         self.is_applied && !before.is_applied
-            || self.last_join.is_some() && self.last_join != before.last_join
+            || self.last_operation.is_some() && self.last_operation != before.last_operation
     }
 }
 
@@ -215,7 +217,7 @@ async fn inspect(hosts: &dyn Hosts, machine: &Machine) -> Outcome {
     Inspection::parse(&run(hosts, machine, Script(&INSPECT)).await?).map_err(|error| chain(&error))
 }
 
-async fn run(hosts: &dyn Hosts, machine: &Machine, script: Script) -> Result<String, String> {
+async fn run(hosts: &dyn Hosts, machine: &Machine, script: Script<'_>) -> Result<String, String> {
     let output = hosts.run(machine, script).await;
     let output = output.map_err(|error| chain(&error))?;
     if output.status != 0 {

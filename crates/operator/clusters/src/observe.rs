@@ -322,6 +322,10 @@ impl Observer {
             return Workload::NotQueried;
         };
         let version = secret.resource_version().unwrap_or_default();
+        let (text, version) = match crate::workload::detour(observed, &text) {
+            Some((text, address)) => (text, format!("{version} {address}")),
+            None => (text, version),
+        };
         let detail = match queries::is_rollout_in_progress(observed, now) {
             true => Detail::Rollout,
             false => Detail::Nodes,

@@ -22,7 +22,8 @@ use nico_api::kubernetes_cluster::PodSelection;
 use nico_distribution::Distribution;
 
 use crate::kubeconfig;
-use crate::observed::{Node, Problem, View, Workload};
+use crate::observed::{Node, Observed, Problem, View, Workload};
+use crate::plan::queries::substitute_api_server;
 use nico_runtime::causes::chain;
 
 pub use nico_cluster_plan::contact;
@@ -220,6 +221,18 @@ impl CachedCluster {
         self.client = Some((version.to_owned(), client.clone()));
         Ok(client)
     }
+}
+
+/// Returns a kubeconfig for another control plane node, and its address, while NICO restarts the one in `kubeconfig`.
+pub(crate) fn detour<'a>(observed: &'a Observed, kubeconfig: &str) -> Option<(String, &'a str)> {
+    let server = server_of(kubeconfig)?;
+    let (host, port) = server.strip_prefix("https://")?.rsplit_once(':')?;
+    let other = substitute_api_server(observed, host.trim_matches(['[', ']']))?;
+    let url = match other.contains(':') {
+        true => format!("https://[{other}]:{port}"),
+        false => format!("https://{other}:{port}"),
+    };
+    Some((kubeconfig.replace(&server, &url), other))
 }
 
 /// Returns the URL of the API server. A published kubeconfig has exactly one.

@@ -1,7 +1,7 @@
 //! Decodes etcd's gRPC responses. The field numbers are those of `etcdserverpb/rpc.proto`.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use nico_etcd::{Alarm, Member, MemberId, Report};
+use nico_etcd::{Alarm, Member, MemberId, Report, Space};
 use prost::Message;
 
 #[derive(Message)]
@@ -14,6 +14,8 @@ struct ResponseHeader {
 struct StatusResponse {
     #[prost(message, optional, tag = "1")]
     header: Option<ResponseHeader>,
+    #[prost(uint64, tag = "3")]
+    db_size: u64,
     #[prost(uint64, tag = "4")]
     leader: u64,
     #[prost(uint64, tag = "6")]
@@ -22,6 +24,11 @@ struct StatusResponse {
     raft_applied_index: u64,
     #[prost(string, repeated, tag = "8")]
     errors: Vec<String>,
+    #[prost(uint64, tag = "9")]
+    db_size_in_use: u64,
+    /// Since etcd 3.6.
+    #[prost(uint64, optional, tag = "12")]
+    db_size_quota: Option<u64>,
 }
 
 #[derive(Message)]
@@ -44,7 +51,7 @@ struct ListedMember {
 
 /// Combines the responses to `Maintenance/Status` and `Cluster/MemberList`, both in base64.
 /// `members` is empty if the member refused that call. Returns `None` for a malformed response.
-pub(crate) fn report(status: &str, members: &str) -> Option<Report> {
+pub(crate) fn report(status: &str, members: &str, configured_quota: u64) -> Option<Report> {
     let status: StatusResponse = decode(status)?;
     let list = match members {
         "" => MemberListResponse::default(),
@@ -61,6 +68,11 @@ pub(crate) fn report(status: &str, members: &str) -> Option<Report> {
         leader: (status.leader != 0).then_some(MemberId(status.leader)),
         term: status.raft_term,
         applied_index: status.raft_applied_index,
+        space: Space {
+            size: status.db_size,
+            in_use: status.db_size_in_use,
+            quota: status.db_size_quota.unwrap_or(configured_quota),
+        },
         members: members.collect(),
         alarms: status.errors.iter().filter_map(|it| alarm(it)).collect(),
     })

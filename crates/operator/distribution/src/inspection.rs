@@ -129,7 +129,9 @@ impl Inspection {
                 "down" => Some(LocalEtcd::Down(rest.to_owned())),
                 "running" => {
                     let (status, members) = first_word(rest);
-                    etcd_answers::report(status, members).map(LocalEtcd::Running)
+                    let quota = line(output, "etcd-quota", |bytes, _| bytes.parse().ok());
+                    etcd_answers::report(status, members, quota.unwrap_or_default())
+                        .map(LocalEtcd::Running)
                 }
                 _ => None,
             })?,

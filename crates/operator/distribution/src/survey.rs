@@ -24,6 +24,16 @@ pub struct Survey {
     pub version: Option<String>,
     /// The reason why the host cannot get the data of a backup.
     pub problem: Option<String>,
+    /// The reason why the host cannot become the only member with its own data.
+    pub recovery_problem: Option<String>,
+    /// Whether the host can restore only a backup that has its own CA.
+    pub keeps_ca: bool,
+    /// Whether a restore on this host raises etcd's revision, so that every client lists again.
+    pub raises_revision: bool,
+    /// The bytes that are available for etcd's data and a backup.
+    pub free_bytes: Option<u64>,
+    /// The size of the host's etcd data.
+    pub data_bytes: u64,
 }
 
 /// The progress of a restore on one host.
@@ -44,6 +54,8 @@ impl Survey {
     /// Parses the standard output of [`script::restore::survey`](crate::script::restore::survey).
     pub fn parse(output: &str) -> Result<Self, ParseError> {
         let word = |key| line(output, key, |word, _| Some(word.to_owned())).ok();
+        let cause = |key| line(output, key, |_, cause| Some(cause.to_owned())).ok();
+        let bytes = |key| word(key)?.parse::<u64>().ok()?.checked_mul(1024);
         let (restore, stage) = line(output, "restore-stage", |id, stage| {
             let stage = match stage {
                 "stopped" => Stage::Stopped,
@@ -63,7 +75,12 @@ impl Survey {
             has_system: flag(output, "restore-system"),
             ca: word("restore-ca"),
             version: word("restore-version"),
-            problem: line(output, "restore-problem", |_, cause| Some(cause.to_owned())).ok(),
+            problem: cause("restore-problem"),
+            recovery_problem: cause("recovery-problem"),
+            keeps_ca: flag(output, "restore-keeps-ca"),
+            raises_revision: flag(output, "restore-raises-revision"),
+            free_bytes: bytes("restore-space"),
+            data_bytes: bytes("restore-data").unwrap_or_default(),
         })
     }
 
@@ -81,6 +98,18 @@ impl Survey {
     /// Whether the host's etcd member is part of a quorum.
     pub fn has_leader(&self) -> bool {
         matches!(&self.inspection.etcd, LocalEtcd::Running(it) if it.leader.is_some())
+    }
+
+    /// Whether the host's etcd member votes, and nothing else of its join is left to do.
+    pub fn has_joined(&self) -> bool {
+        let Inspection {
+            etcd,
+            api_server,
+            needs_join,
+            ..
+        } = &self.inspection;
+        let votes = matches!(etcd, LocalEtcd::Running(it) if !it.members.is_empty());
+        votes && self.has_leader() && !needs_join && !matches!(api_server, ApiServer::NotReady(_))
     }
 
     /// Whether the host has etcd data, and its API server works.

@@ -7,7 +7,9 @@
 //! - [`Quorum`]: the effect of stopping or removing a member
 
 mod quorum;
+mod space;
 mod status;
 
 pub use quorum::{Effect, Quorum};
+pub use space::Space;
 pub use status::{Alarm, EtcdStatus, Health, Member, MemberId, Report};

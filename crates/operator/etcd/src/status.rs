@@ -4,6 +4,8 @@ use std::fmt;
 use std::num::ParseIntError;
 use std::str::FromStr;
 
+use crate::Space;
+
 /// How far a healthy member may be behind the leader, in entries of the Raft log.
 const MAX_LAG: u64 = 1_000;
 
@@ -62,6 +64,8 @@ pub struct Report {
     pub members: Vec<Member>,
     /// The alarms of all members.
     pub alarms: Vec<Alarm>,
+    /// The size of the member's database.
+    pub space: Space,
 }
 
 /// The health of a member.

@@ -134,6 +134,9 @@ fn judge(spec: &GateObjects, query: &Query, objects: &[DynamicObject]) -> Result
     };
     Err(match error {
         None => format!("the expression is false for {subject}"),
+        Some(ref error) if let Some((_, key)) = error.split_once("no such key: ") => format!(
+            "the expression fails for {subject}: {error}; give a field that may be absent a default, as in `.?{key}.orValue(0)`"
+        ),
         Some(error) => format!("the expression fails for {subject}: {error}"),
     })
 }

@@ -16,6 +16,10 @@ pub fn of(error: &(dyn Error + 'static)) -> Vec<String> {
             break;
         }
         let message = without_api_error(cause);
+        // The HTTP client names its layers, which mean nothing to a user.
+        let message = message
+            .replace("ServiceError: ", "")
+            .replace("client error (Connect)", "cannot connect");
         if !messages.iter().any(|before| before.contains(&message)) {
             messages.push(message);
         }
@@ -97,10 +101,7 @@ mod tests {
         let error = Reading(kube::Error::Service(Box::new(refused)));
         assert_eq!(
             of(&error),
-            [
-                "cannot read the Machines",
-                "ServiceError: connection refused"
-            ]
+            ["cannot read the Machines", "connection refused"]
         );
     }
 }

@@ -147,6 +147,7 @@ impl EtcdView {
             name: name.clone(),
         });
         Report {
+            space: nico_etcd::Space::default(),
             id: MemberId(self.id),
             leader: (self.leader != 0).then_some(MemberId(self.leader)),
             term: self.term,

@@ -5,16 +5,16 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use nico_api::condition;
-use nico_api::kubernetes_cluster::KubernetesClusterStatus;
 use nico_api::kubernetes_cluster::conditions::{READY, ROLLING_OUT};
+use nico_api::kubernetes_cluster::{KubernetesClusterStatus, Phase};
 use nico_e2e::{Lab, kubeadm_or_skip, nico_binary, say, skipped_without};
 use nico_sandbox::distribution::Distribution;
-use nico_sandbox::flake::SUBDIRECTORY;
+use nico_sandbox::flake::{Repository, SUBDIRECTORY};
 use nico_sandbox::host::Host;
 use nico_sandbox::stack::Stack;
 use nico_sandbox::{Sandbox, manifests};
 use nico_testbed::poll;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::process::Command;
 use tokio::task::block_in_place;
 
@@ -36,6 +36,8 @@ const OLD_KUBECONFIG: &str = "old.kubeconfig";
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     Kubeadm,
+    /// One control plane node, whose etcd has a small quota.
+    SmallKubeadm,
     Simulated(Distribution),
     SingleK3s,
 }
@@ -44,7 +46,7 @@ pub struct Cluster<'a> {
     pub lab: &'a mut Lab,
     pub kind: Kind,
     pub control_plane: Vec<&'static str>,
-    workers: &'static [&'static str],
+    pub workers: &'static [&'static str],
     started: Instant,
 }
 
@@ -55,14 +57,14 @@ impl Cluster<'_> {
         workers: &'static [&'static str],
         scenario: impl AsyncFnOnce(&mut Cluster<'_>) -> Result<()>,
     ) -> Result<()> {
-        let kubeadm = (kind == Kind::Kubeadm).then(kubeadm_or_skip);
+        let kubeadm = matches!(kind, Kind::Kubeadm | Kind::SmallKubeadm).then(kubeadm_or_skip);
         if matches!(kubeadm, Some(None))
             || skipped_without(&[("pgrep", "procps"), ("etcdctl", "etcd-client")])
         {
             return Ok(());
         }
         let control_plane = match kind {
-            Kind::SingleK3s => vec!["cp-01"],
+            Kind::SingleK3s | Kind::SmallKubeadm => vec!["cp-01"],
             Kind::Kubeadm | Kind::Simulated(_) => vec!["cp-01", "cp-02", "cp-03"],
         };
         let stack = block_in_place(|| {
@@ -73,6 +75,18 @@ impl Cluster<'_> {
                     distribution.simulate(sandbox.repository())?;
                 }
                 (None, _) => {}
+            }
+            let repository = sandbox.repository();
+            if kind == Kind::SmallKubeadm {
+                insert(
+                    repository,
+                    "configuration.nix",
+                    r#"heartbeat-interval = "250";"#,
+                    r#"quota-backend-bytes = "20000000";"#,
+                )?;
+            } else if matches!(kind, Kind::SingleK3s | Kind::Simulated(Distribution::K3s)) {
+                repository.write("k3s-flags.nix", super::k3s::FLAGS)?;
+                repository.commit("Add flags")?;
             }
             anyhow::Ok(Stack::start_with(
                 sandbox,
@@ -137,6 +151,20 @@ impl Cluster<'_> {
                 json!({"host": sandbox.network().virtual_ip(), "virtualIP": true});
         }
         self.lab.apply(&cluster.to_string()).await.map(drop)
+    }
+
+    pub async fn patch(&self, spec: Value) -> Result<()> {
+        let patch = format!("--patch={}", json!({"spec": spec}));
+        self.lab
+            .kubectl(&["patch", "kubernetescluster/home", "--type=merge", &patch])
+            .await
+            .map(drop)
+    }
+
+    /// Rolls out a commit that inserts `text` into a file of the flake.
+    pub async fn push(&self, file: &str, after: &str, text: &str) -> Result<()> {
+        let commit = insert(self.lab.stack.sandbox().repository(), file, after, text)?;
+        self.patch(json!({"ref": commit})).await
     }
 
     pub fn say(&self, event: &str) {
@@ -250,36 +278,64 @@ impl Cluster<'_> {
         found.map_err(|last| anyhow!("waited for {what}: {last:?}"))
     }
 
-    /// Waits until every machine is ready, etcd has exactly the control plane nodes, and no restore keeps one out.
+    pub async fn wait_for_phase(&self, phase: Phase) -> Result<()> {
+        self.wait_for("a phase", async |it| {
+            ensure!(it.phase == Some(phase), "{:?}", it.conditions);
+            Ok(())
+        })
+        .await
+    }
+
+    /// Waits until the first notice of `nico status` has this text.
+    pub async fn wait_for_notice(&self, text: &str) -> Result<()> {
+        self.wait_for(text, async |_| {
+            let status: Value = self
+                .lab
+                .nico(&["status", "home", "--output=json"])
+                .await?
+                .parse()?;
+            let notice = status["clusters"][0]["explanation"]["notices"][0].to_string();
+            ensure!(notice.contains(text), "{status}");
+            self.say(&notice);
+            Ok(())
+        })
+        .await
+    }
+
+    pub async fn wait_for_members(&self) -> Result<()> {
+        self.wait_for("all members", async |it| self.has_all_members(it).await)
+            .await
+    }
+
+    /// Checks that etcd has exactly the control plane nodes, and that no restore has work left.
+    async fn has_all_members(&self, status: &KubernetesClusterStatus) -> Result<()> {
+        let members = status.etcd.iter().flat_map(|it| &it.members);
+        let mut members = Vec::from_iter(
+            members.map(|it| it.machine.as_deref().filter(|_| it.healthy).unwrap_or("?")),
+        );
+        members.sort_unstable();
+        ensure!(
+            members == self.control_plane,
+            "{members:?} {:?}",
+            status.blockers
+        );
+        for name in self.control_plane.iter().chain(self.workers) {
+            let machine = self.lab.machines().get(name).await?;
+            ensure!(
+                machine.label(nico_api::labels::RESTORE).is_none(),
+                "{name} is still marked"
+            );
+        }
+        Ok(())
+    }
+
+    /// Waits until every machine is ready, and etcd has all its members.
     pub async fn settle(&self, event: &str) -> Result<()> {
         self.wait_for(event, async |status| {
-            let members = status.etcd.iter().flat_map(|it| &it.members);
-            let mut members = Vec::from_iter(
-                members.map(|it| it.machine.as_deref().filter(|_| it.healthy).unwrap_or("?")),
-            );
-            members.sort_unstable();
             let is_ready = condition::is_true(&status.conditions, READY)
                 && !condition::is_true(&status.conditions, ROLLING_OUT);
-            ensure!(
-                is_ready && members == self.control_plane,
-                "{members:?} {:?}",
-                status.conditions
-            );
-            for machine in &self.control_plane {
-                let labels = self
-                    .lab
-                    .machines()
-                    .get(machine)
-                    .await?
-                    .metadata
-                    .labels
-                    .unwrap_or_default();
-                ensure!(
-                    !labels.contains_key(nico_api::labels::RESTORE),
-                    "{machine} is still marked"
-                );
-            }
-            Ok(())
+            ensure!(is_ready, "{:?}", status.conditions);
+            self.has_all_members(status).await
         })
         .await?;
         self.say(event);
@@ -304,4 +360,11 @@ impl Cluster<'_> {
         }
         Ok(())
     }
+}
+
+fn insert(repository: &Repository, file: &str, after: &str, text: &str) -> Result<String> {
+    let old = repository.read(file)?;
+    ensure!(old.contains(after), "{file} has no {after}");
+    repository.write(file, &old.replacen(after, &format!("{after} {text}"), 1))?;
+    Ok(repository.commit("Change the flake")?)
 }

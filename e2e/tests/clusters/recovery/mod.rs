@@ -2,6 +2,9 @@
 
 mod backups;
 mod cluster;
+mod fidelity;
+mod k3s;
+mod kubeadm;
 mod steps;
 
 use anyhow::Result;
@@ -13,6 +16,41 @@ use cluster::{Cluster, Kind};
 #[tokio::test(flavor = "multi_thread")]
 async fn kubeadm_recovers_from_a_lost_quorum() -> Result<()> {
     Cluster::run(Kind::Kubeadm, &[], steps::recover).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn kubeadm_is_as_it_was_after_a_failed_rollout_and_a_restore() -> Result<()> {
+    Cluster::run(Kind::Kubeadm, &[], kubeadm::restore_after_a_failed_rollout).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn kubeadm_gets_out_of_a_full_etcd() -> Result<()> {
+    Cluster::run(Kind::SmallKubeadm, &[], kubeadm::fill_etcd).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn k3s_is_as_it_was_after_a_rotation_and_a_restore() -> Result<()> {
+    Cluster::run(Kind::Simulated(K3s), &["w-01"], async |cluster| {
+        fidelity::customize(cluster).await?;
+        let output = cluster.nico(&["etcd", "defrag", "home"]).await?;
+        anyhow::ensure!(output.matches("Defragmenting").count() == 3);
+        cluster.settle("defragmented").await?;
+        k3s::restore_a_backup_from_a_rotation(cluster).await
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn k3s_names_a_crash_loop_and_a_broken_pod_network() -> Result<()> {
+    Cluster::run(Kind::SingleK3s, &["w-01"], async |cluster| {
+        k3s::end_a_crash_loop(cluster).await?;
+        k3s::break_the_pod_network(cluster).await
+    })
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread")]

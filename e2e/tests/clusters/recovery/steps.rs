@@ -9,16 +9,20 @@ use nico_api::condition;
 use nico_api::etcd_backup::Trigger;
 use nico_api::kubernetes_cluster::conditions::READY;
 use nico_e2e::eventually;
+use nico_sandbox::distribution::Distribution::K3s;
 use nico_sandbox::kubeadm::WORKLOAD;
 use tokio::task::block_in_place;
 
 use super::backups::{back_up, good_backups};
-use super::cluster::{Cluster, RESTORE};
+use super::cluster::{Cluster, Kind, RESTORE};
+use super::fidelity;
 use crate::bring_up::BY_HAND;
 
 /// The survivor is the one node that no other names as its join target. The lost ones return together, so that they
-/// would have a quorum of their own.
+/// would have a quorum of their own. With k3s, cp-02 returns first, and a flag of it names cp-01.
 pub async fn recover(cluster: &mut Cluster<'_>) -> Result<()> {
+    fidelity::customize(cluster).await?;
+    let before = fidelity::objects(cluster).await?;
     cluster.write("cp-01", "before-the-loss").await?;
     cluster
         .is_refused(&["etcd", "recover", "home", "--yes"], "etcd has a quorum")
@@ -43,7 +47,8 @@ pub async fn recover(cluster: &mut Cluster<'_>) -> Result<()> {
         .is_refused(&["etcd", "recover", "home"], "use --yes")
         .await?;
     let asked = Instant::now();
-    cluster.nico(&["etcd", "recover", "home", "--yes"]).await?;
+    let recovered = cluster.nico(&["etcd", "recover", "home", "--yes"]);
+    tokio::try_join!(recovered, cluster.wait_for_notice("is being rebuilt"))?;
     ensure!(cluster.has("cp-03", "before-the-loss").await?);
     cluster.say(&format!(
         "read again {:.0?} after the command, and {:.0?} after the loss",
@@ -55,15 +60,21 @@ pub async fn recover(cluster: &mut Cluster<'_>) -> Result<()> {
     cluster
         .kubectl("cp-03", "delete configmap before-the-loss")
         .await?;
-    for name in ["cp-01", "cp-02"] {
+    cluster.wait_for_notice("etcd has 1 of 3 members").await?;
+    for name in ["cp-02", "cp-01"] {
         block_in_place(|| anyhow::Ok(cluster.host(name)?.power_on()?))?;
+        if (name, cluster.kind) == ("cp-02", Kind::Simulated(K3s)) {
+            cluster.wait_for_notice("etcd has 2 of 3 members").await?;
+        }
     }
     cluster.settle("the lost nodes have joined again").await?;
-    cluster.expect("after-the-loss", "before-the-loss").await
+    cluster.expect("after-the-loss", "before-the-loss").await?;
+    fidelity::expect(cluster, &before, &["after-the-loss"]).await
 }
 
 pub async fn restore_onto_empty_hosts(cluster: &mut Cluster<'_>) -> Result<()> {
     back_up(cluster, "on-empty-hosts").await?;
+    let before = fidelity::objects(cluster).await?;
     for name in cluster.control_plane.clone() {
         block_in_place(|| anyhow::Ok(cluster.host(name)?.replace_disk()?))?;
     }
@@ -81,7 +92,8 @@ pub async fn restore_onto_empty_hosts(cluster: &mut Cluster<'_>) -> Result<()> {
     cluster.settle("restored onto empty hosts").await?;
     cluster
         .expect("on-empty-hosts", "on-empty-hosts-later")
-        .await
+        .await?;
+    fidelity::expect(cluster, &before, &["on-empty-hosts-later"]).await
 }
 
 /// The host's system has an init that cannot switch to the cluster's.
@@ -135,6 +147,7 @@ pub async fn restore_onto_new_machines(cluster: &mut Cluster<'_>) -> Result<()> 
     restored.await?;
     let nodes = cluster.kubectl("new-01", "get nodes --output=name").await?;
     ensure!(!nodes.contains("cp-0"), "{nodes}");
+    wait_for_the_worker(cluster).await?;
     // They leave the cluster only once they have been reset.
     for name in old {
         block_in_place(|| anyhow::Ok(cluster.host(name)?.power_on()?))?;
@@ -178,6 +191,12 @@ pub async fn restore_a_deleted_cluster(cluster: &mut Cluster<'_>) -> Result<()> 
     cluster
         .nico(&["etcd", "restore", "home", &last.name_any(), "--yes"])
         .await?;
+    wait_for_the_worker(cluster).await?;
+    cluster.settle("restored after the deletion").await?;
+    cluster.expect("before-the-deletion", "nothing").await
+}
+
+async fn wait_for_the_worker(cluster: &Cluster<'_>) -> Result<()> {
     cluster
         .wait_for("the worker", async |_| {
             let lease =
@@ -189,19 +208,25 @@ pub async fn restore_a_deleted_cluster(cluster: &mut Cluster<'_>) -> Result<()> 
             ensure!(jiff::Timestamp::now().duration_since(renewed).as_secs() < 10);
             Ok(())
         })
-        .await?;
-    cluster.settle("restored after the deletion").await?;
-    cluster.expect("before-the-deletion", "nothing").await
+        .await
 }
 
 /// The tool fails after the old data has been moved aside.
 pub async fn undo_a_failed_restore(cluster: &mut Cluster<'_>) -> Result<()> {
     back_up(cluster, "undone").await?;
-    cluster.on("cp-01", "mount --bind /bin/false /usr/bin/etcdctl")?;
+    let tool = match cluster.kind {
+        Kind::Kubeadm => "/opt/kubernetes/bin/etcdutl",
+        _ => "/usr/bin/etcdctl",
+    };
+    let fails = "#!/bin/sh\necho Error: cannot write to --data-dir >&2; exit 1";
+    cluster.on(
+        "cp-01",
+        &format!("echo '{fails}' >/root/tool; chmod +x /root/tool; mount --bind /root/tool {tool}"),
+    )?;
     cluster
-        .is_refused(&RESTORE, "return to their previous data")
+        .is_refused(&RESTORE, "cannot write to --data-dir")
         .await?;
-    cluster.on("cp-01", "umount /usr/bin/etcdctl")?;
+    cluster.on("cp-01", &format!("umount {tool}"))?;
     cluster.settle("a failed restore is undone").await?;
     cluster.expect("undone-later", "nothing").await
 }

@@ -157,6 +157,7 @@ in
   environment = {
     ROLE = if isControlPlane then "control-plane" else "worker";
     VERSION = version;
+    NODE_NAME = final.nodeRegistration.name;
     # Makes the unit run again when a file has changed.
     INPUTS = builtins.hashString "sha256" (builtins.toJSON etc);
   };

@@ -4,7 +4,7 @@
 #
 # usage: node.sh [join]
 #
-# Environment: ROLE (control-plane or worker), VERSION (such as 1.34.3).
+# Environment: ROLE (control-plane or worker), VERSION (such as 1.34.3), NODE_NAME.
 #
 # Nothing here runs `kubeadm reset`. After a late failure the node is already a member of etcd, and
 # deleting its data could cost the cluster its quorum. A failed command is resumed instead.
@@ -16,6 +16,7 @@ state=/var/lib/kubelet/kubeadm
 run=/run/kubeadm
 manifests=/etc/kubernetes/manifests
 configuration=$run/configuration.yaml
+endpoint=$(sed 's/.*"controlPlaneEndpoint":"\([^"]*\)".*/\1/' $etc/cluster.json)
 # For kubectl's cache.
 export HOME=$run
 
@@ -55,6 +56,13 @@ write_configuration() {
     kubeadm config validate --config $configuration >/dev/null
 }
 
+# After a restore, the Node exists with the labels and taints that its users gave it.
+is_marked() {
+    marked=$(admin get nodes --output name --field-selector "metadata.name=$NODE_NAME" \
+        --selector node-role.kubernetes.io/control-plane) || exit
+    [ -n "$marked" ]
+}
+
 # Runs `kubeadm init` or `kubeadm join`. The preflight checks protect data that was here before, so
 # they run only until they have passed once; later they would reject kubeadm's own files.
 run_or_resume() {
@@ -70,6 +78,12 @@ run_or_resume() {
     else
         record kubelet
     fi
+    if [ "$1" = join ] && is_control_plane; then
+        kubeadm join phase control-plane-prepare all --config $configuration
+        ! is_marked || skip=$skip,control-plane-join/mark-control-plane
+    elif [ "$command" = restore ]; then
+        skip=$skip,upload-config,mark-control-plane,bootstrap-token,addon
+    fi
     # The last phase of `init` would print a token.
     [ "$1" = join ] || skip=$skip,show-join-command
     kubeadm "$@" --config $configuration --skip-phases $skip
@@ -83,7 +97,20 @@ init() {
     # kubeadm rejects these files of an earlier attempt if the settings have changed since.
     [ ! -e $state/unfinished ] || rm -f /etc/kubernetes/*.conf /etc/kubernetes/pki/apiserver.*
     run_or_resume init --skip-token-print
+    [ "$command" != restore ] || adapt_restored_objects
     record control_plane
+}
+
+# The restored objects stay as they are, unless this machine, the version or the endpoint is new.
+adapt_restored_objects() {
+    if ! is_marked; then
+        kubeadm init phase upload-config kubelet --config $configuration
+        kubeadm init phase mark-control-plane --config $configuration
+    fi
+    stored=$(admin --namespace kube-system get configmap kubeadm-config --output 'jsonpath={.data.*}')
+    same=$(echo "$stored" | tr -d "'" | grep -cxF -e "kubernetesVersion: v$VERSION" -e "controlPlaneEndpoint: $endpoint") || true
+    [ "$same" = 2 ] ||
+        kubeadm init --config $configuration --skip-token-print --skip-phases preflight,mark-control-plane,show-join-command
 }
 
 join() {
@@ -200,7 +227,6 @@ if [ -e $state/unfinished ] || [ ! -e /etc/kubernetes/kubelet.conf ]; then
 fi
 
 # The endpoint is in kubeconfigs all over the cluster, which nothing rewrites.
-endpoint=$(sed 's/.*"controlPlaneEndpoint":"\([^"]*\)".*/\1/' $etc/cluster.json)
 [ -s $state/endpoint ] || echo "$endpoint" >$state/endpoint
 [ "$(cat $state/endpoint)" = "$endpoint" ] ||
     fail "kubeadm cannot change the endpoint of a cluster to $endpoint; set it back to $(cat $state/endpoint)"

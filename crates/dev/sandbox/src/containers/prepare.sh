@@ -21,7 +21,6 @@ cp "$here/cgroup-v1" "$root/opt/nico"
 # /proc/sys stays read-only, except for the settings of the host's network namespace.
 mount --bind "$root/proc/sys/net" "$root/proc/sys/net"
 mount -o remount,bind,rw "$root/proc/sys/net"
-echo 1 >"$root/proc/sys/net/ipv4/ip_forward"
 
 # The kubelet sets these unless they already have its values. They apply to the whole machine, so
 # the host gets regular files in their place.

@@ -69,6 +69,8 @@ bind_read_only "$nico" "$root/opt/nico/bin/nico"
 
 mkdir "$root/proc" "$root/sys" "$root/dev" "$root/run"
 mount -t proc proc "$root/proc"
+# For the Pod network. The setting belongs to the host's network namespace.
+echo 1 >"$root/proc/sys/net/ipv4/ip_forward"
 bind_read_only "$root/proc/sys" "$root/proc/sys"
 mount -t sysfs -o ro sysfs "$root/sys"
 mount -t tmpfs -o mode=0755 run "$root/run"

@@ -10,5 +10,6 @@ for process in /proc/[0-9]*; do
   kill -KILL "$pid" $(cat "$process/task/$pid/children")
 done
 cut -d ' ' -f 2 /proc/self/mounts | grep '^/var/lib/k0s/' | sort -r | xargs -r umount
+[ ! -e /run/netns/cni-pause ] || { ip link delete veth-pause && ip netns delete cni-pause; }
 rm -rf /var/lib/k0s /run/k0s
 [ ! -e /sys/class/net/kube-bridge ] || ip link delete kube-bridge

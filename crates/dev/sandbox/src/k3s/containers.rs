@@ -1,6 +1,6 @@
 //! Containers and files on a host that stay when k3s, RKE2 or k0s is stopped.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::process::Stdio;
 
 use tokio::process::Command;
@@ -9,13 +9,9 @@ const SCRIPT: &str = include_str!("containers.sh");
 
 /// Starts the container of this node and makes its interfaces and rules, where they are not there.
 pub(crate) async fn start(distribution: &str, node: IpAddr) -> Result<(), String> {
-    let last = match node {
-        IpAddr::V4(address) => address.octets()[3],
-        IpAddr::V6(_) => 1,
-    };
     let done = Command::new("sh")
         .args(["-c", SCRIPT, "containerd", distribution])
-        .arg(format!("10.42.{last}.1/24"))
+        .arg(ipv4(node).to_string())
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .output();
@@ -24,4 +20,17 @@ pub(crate) async fn start(distribution: &str, node: IpAddr) -> Result<(), String
         return Ok(());
     }
     Err(String::from_utf8_lossy(&done.stderr).trim().to_owned())
+}
+
+/// The address of the node's one Pod.
+pub(super) fn pod_address(node: IpAddr) -> Ipv4Addr {
+    Ipv4Addr::new(10, 42, ipv4(node).octets()[3], 2)
+}
+
+/// Only nodes with an IPv4 address reach each other's Pods.
+fn ipv4(node: IpAddr) -> Ipv4Addr {
+    match node {
+        IpAddr::V4(address) => address,
+        IpAddr::V6(_) => Ipv4Addr::LOCALHOST,
+    }
 }

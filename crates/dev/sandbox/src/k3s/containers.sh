@@ -1,8 +1,10 @@
 # What a node leaves on its host when it is stopped: a container, with its shim and a mount,
 # interfaces, rules. Starts what is not there. Of a container there are its processes only.
 #
-# Arguments: the distribution, and the address of the bridge.
+# Arguments: the distribution, and the node's IPv4 address. The node X.X.X.N has the Pod network 10.42.N.0/24, with
+# one Pod at 10.42.N.2.
 set -eu
+hosts=${2%.*} own=${2##*.}
 if [ "$1" = k0s ]; then
   bin=/var/lib/k0s/bin run=/run/k0s kubelet=/var/lib/k0s/kubelet bridge=kube-bridge
 else
@@ -44,15 +46,33 @@ fi
 has() {
   [ -e "/sys/class/net/$1" ]
 }
+# Prints a command for each possible other node, with its number for @ and that number in hexadecimal for %.
+for_peers() {
+  seq 2 254 | grep -vx "$own" | while read -r peer; do printf '%s %02x\n' "$peer" "$peer"; done |
+    sed -E "s,(.*) (.*),$(echo "$1" | sed 's/@/\\1/g; s/%/\\2/g'),"
+}
 if ! has "$bridge"; then
   ip link add "$bridge" type bridge
-  ip address add "$2" dev "$bridge"
+  ip address add "10.42.$own.1/24" dev "$bridge"
   ip link set "$bridge" up
+  # With this source, the routes vanish with the bridge.
+  [ "$1" != k0s ] || for_peers "route replace 10.42.@.0/24 via $hosts.@ src 10.42.$own.1" | ip -batch -
 fi
 if [ "$1" != k0s ] && ! has flannel.1; then
-  ip link add flannel.1 type vxlan id 1 dev eth0 dstport 8472 nolearning
+  ip link add flannel.1 address "$(printf 02:42:00:00:00:%02x "$own")" type vxlan id 1 dev eth0 dstport 8472 nolearning
+  ip address add "10.42.$own.0/32" dev flannel.1
   ip link set flannel.1 up
+  for_peers "fdb add 02:42:00:00:00:% dev flannel.1 dst $hosts.@" | bridge -batch -
+  for_peers "neighbor add 10.42.@.0 lladdr 02:42:00:00:00:% dev flannel.1" | ip -batch -
+  for_peers "route replace 10.42.@.0/24 via 10.42.@.0 dev flannel.1 onlink" | ip -batch -
 fi
+[ -e /run/netns/cni-pause ] || ip netns add cni-pause
+if ! has veth-pause; then
+  ip link add veth-pause type veth peer name eth0 netns cni-pause
+  printf '%s\n' "address add 10.42.$own.2/24 dev eth0" "link set eth0 up" "route add default via 10.42.$own.1" |
+    nsenter --net=/run/netns/cni-pause ip -batch -
+fi
+ip link set veth-pause master "$bridge" up
 
 for chain in KUBE-SERVICES CNI-HOSTPORT-DNAT; do
   if ! iptables -t nat -S "$chain" >/dev/null 2>&1; then

@@ -25,7 +25,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::balancer::Balancer;
-use super::log;
+use super::{containers, log};
 
 /// The interval of status updates; a kubelet's is 10 s.
 const STATUS_INTERVAL: Duration = Duration::from_secs(5);
@@ -123,7 +123,9 @@ impl Kubelet {
         let mut events = pods.watch(&own, "0").await?.boxed();
         while let Some(event) = events.try_next().await? {
             if let WatchEvent::Added(pod) = event {
-                let started = Patch::Merge(json!({"status": {"podIP": "10.42.0.2"}}));
+                let started = Patch::Merge(
+                    json!({"status": {"podIP": containers::pod_address(self.address)}}),
+                );
                 pods.patch_status(&pod.name_any(), &PatchParams::default(), &started)
                     .await?;
             }

@@ -38,6 +38,8 @@ macro_rules! module {
 const FLAKE: &[(&str, &str)] = &[
     ("configuration.nix", include_str!("flake/configuration.nix")),
     ("flake.nix", include_str!("flake/flake.nix")),
+    ("flannel-plugin.sh", include_str!("flake/flannel-plugin.sh")),
+    ("flannel.sh", include_str!("flake/flannel.sh")),
     ("leave.sh", include_str!("flake/leave.sh")),
     ("node.nix", include_str!("flake/node.nix")),
     module!("kubeadm/configuration.nix"),
@@ -52,17 +54,16 @@ const FLAKE: &[(&str, &str)] = &[
 ];
 
 /// Binaries that hosts get in `/opt/kubernetes/bin`, and where they come from.
-const BINARIES: [(&str, &str); 7] = [
+const BINARIES: [(&str, &str); 6] = [
     ("containerd", "the Debian package containerd"),
     ("containerd-shim-runc-v2", "the Debian package containerd"),
     ("ctr", "the Debian package containerd"),
-    ("etcd", "the Debian package etcd-server"),
     ("etcdctl", "the Debian package etcd-client"),
     ("keepalived", "the Debian package keepalived"),
     ("runc", "the Debian package runc"),
 ];
 
-const CNI_PLUGINS: [&str; 3] = ["host-local", "loopback", "ptp"];
+const CNI_PLUGINS: [&str; 3] = ["bridge", "host-local", "loopback"];
 
 /// Five nodes use about 2.5 GiB.
 const MEMORY_MIB: u64 = 3072;
@@ -124,7 +125,16 @@ impl Kubeadm {
         if let Some(available) = available_memory_mib().filter(|it| *it < MEMORY_MIB) {
             return Err(KubeadmError::Memory(available));
         }
-        let etcd = require("etcd", "the Debian package etcd-server")?;
+        // The first etcd in the PATH may be 3.4, which has no etcdutl.
+        let has_both = |it: &PathBuf| it.join("etcd").is_file() && it.join("etcdutl").is_file();
+        let etcd = match tools::directories().into_iter().find(has_both) {
+            Some(directory) => {
+                containers.mount(&directory.join("etcdutl"), "/opt/kubernetes/bin/etcdutl");
+                directory.join("etcd")
+            }
+            None => require("etcd", "the Debian package etcd-server")?,
+        };
+        containers.mount(&etcd, "/opt/kubernetes/bin/etcd");
         Ok(Self {
             containers,
             releases,

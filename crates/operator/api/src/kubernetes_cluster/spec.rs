@@ -175,6 +175,9 @@ pub struct KubernetesClusterSpec {
     /// Without this field, backups are taken only on request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<Box<BackupPolicy>>,
+    /// Whether NICO defragments an etcd member when that pays, at most once a day and only in a maintenance window.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub defragment_etcd: bool,
     /// The Flux installation that `nico bootstrap` sets up in the cluster. The operator ignores
     /// this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]

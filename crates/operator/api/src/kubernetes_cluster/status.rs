@@ -146,6 +146,8 @@ pub enum Change {
     Remove,
     /// The machine joins the cluster.
     Join,
+    /// The machine's etcd member is defragmented.
+    Defragment,
 }
 
 /// Status of the API server on one control plane node.
@@ -180,6 +182,12 @@ pub struct EtcdClusterStatus {
     /// The types of the active alarms, such as `NOSPACE`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub alarms: Vec<String>,
+    /// Size of the database of the member that is closest to its quota.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub size_bytes: Option<i64>,
+    /// Size at which that member refuses writes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub quota_bytes: Option<i64>,
 }
 
 /// A member of etcd.

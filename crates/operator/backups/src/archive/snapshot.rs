@@ -78,12 +78,17 @@ fn next(stream: &mut impl Read) -> io::Result<Response> {
     Response::decode(Bytes::from(message)).map_err(io::Error::other)
 }
 
-/// Checks the hash at the end of a snapshot of `size` bytes.
-pub(super) fn check_hash(size: u64, mut snapshot: impl Read) -> io::Result<()> {
+/// Checks the hash at the end of a snapshot of `size` bytes, and shows each chunk of its database to `inspect`.
+pub(super) fn check_hash(
+    size: u64,
+    mut snapshot: impl Read,
+    mut inspect: impl FnMut(&[u8]),
+) -> io::Result<()> {
     let (mut hash, mut buffer) = (Sha256::new(), vec![0; 1 << 16]);
     let mut database = (&mut snapshot).take(size.saturating_sub(HASH_BYTES));
     while let length @ 1.. = database.read(&mut buffer)? {
         hash.update(&buffer[..length]);
+        inspect(&buffer[..length]);
     }
     let mut expected = [0; HASH_BYTES as usize];
     snapshot.read_exact(&mut expected)?;

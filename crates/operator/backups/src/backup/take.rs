@@ -71,14 +71,15 @@ pub(super) async fn take(
             incarnation: manifest
                 .incarnation
                 .or(cluster.uid().map(|it| archive::incarnation(it.as_bytes()))),
-            storage,
-            ..started
+            storage: storage.clone(),
+            ..started.clone()
         };
         let record = Record {
             spec: backup.spec.clone(),
             status,
         };
         let completed = async {
+            let keys = keys.clone();
             repository
                 .read(&name, move |file| archive::verify(file, &keys))
                 .await?;
@@ -87,7 +88,9 @@ pub(super) async fn take(
         if let Err(error) = completed.await {
             // A file without its record is never listed, so nothing else would delete it.
             let _ = repository.delete(&name).await;
-            return Err(error);
+            // In a rotation, only some hosts have the token that opens their data.
+            first_error.get_or_insert(error);
+            continue;
         }
         return Ok(record.status);
     }
@@ -104,7 +107,7 @@ fn sources(cluster: &KubernetesCluster, mut machines: Vec<Machine>) -> Vec<Machi
         let mut members = etcd?.members.iter();
         members.find(|it| it.machine == machine.metadata.name && !it.learner)
     };
-    machines.retain(|it| Mark::of(it).is_none() && (etcd.is_none() || member(it).is_some()));
+    machines.retain(|it| Mark::is_current(it) && (etcd.is_none() || member(it).is_some()));
     let leader = etcd.and_then(|it| it.leader.as_ref());
     machines.sort_by_key(|it| member(it).map(|it| (!it.healthy, Some(&it.name) == leader)));
     machines

@@ -1,23 +1,23 @@
-//! Performs the actions of a restore, and those for a marked machine.
+//! Performs the actions of a restore.
 
 use std::io;
 
 use kube::ResourceExt;
-use kube::api::{Patch, PatchParams};
+use kube::api::PostParams;
+use nico_api::etcd_backup::Trigger;
 use nico_api::etcd_restore::Mark;
 use nico_api::labels::{self, BACKUP_CONTROLLER};
 use nico_api::machine_operation::OperationPhase;
-use nico_api::{EtcdRestore, EtcdRestoreStatus, Machine};
-use nico_distribution::Distribution;
-use nico_distribution::script::restore::{Scripts, forget_node};
+use nico_api::{EtcdBackup, EtcdBackupSpec, EtcdRestore, EtcdRestoreStatus, Machine};
+use nico_distribution::script::restore::Scripts;
 use nico_runtime::events::EventKind;
 use nico_runtime::{finalizers, status};
-use serde_json::json;
 use tokio_util::io::SyncIoBridge;
 
+use super::marked::{self, scripts};
 use super::observe::Objects;
 use super::plan::Action;
-use super::{guard, reconnect};
+use super::reconnect;
 use crate::archive;
 use crate::environment::Environment;
 use crate::error::Error;
@@ -60,6 +60,22 @@ impl<'a> Executor<'a> {
             }
             Action::Mark(name, mark) => self.mark(name, Some(mark)).await,
             Action::Unmark => self.mark(&self.first()?.0.name_any(), None).await,
+            Action::BackUp(name) => self.back_up(name).await,
+            Action::CleanUp => {
+                if let Ok((first, scripts)) = self.first()
+                    && let Err(error) = self.run("clean up", scripts.clean_up()).await
+                {
+                    self.environment
+                        .record(
+                            first,
+                            EventKind::Warning,
+                            "RestoreBlocked",
+                            error.to_string(),
+                        )
+                        .await;
+                }
+                Ok(())
+            }
             Action::Upload => self.upload().await,
             Action::Stop => {
                 let (first, scripts) = self.first()?;
@@ -146,22 +162,23 @@ impl<'a> Executor<'a> {
         Ok(())
     }
 
-    /// Also has the host probed at once, so that a replaced disk is noticed.
     async fn mark(&self, name: &str, mark: Option<&Mark>) -> Result<(), Error> {
-        let patch = json!({"metadata": {
-            "labels": {labels::RESTORE: mark.map(|_| "true")},
-            "annotations": {
-                labels::RESTORE: mark.map(|it| json!(it).to_string()),
-                labels::RECONCILE_AT: self.objects.restore.uid(),
-            },
-        }});
-        // Waits for a step that the guard is taking for the old mark.
-        let _lock = self.environment.lock("mark", &self.namespace, name).await;
-        let machines = self.environment.api::<Machine>(&self.namespace);
-        machines
-            .patch_metadata(name, &parameters(), &Patch::Merge(patch))
-            .await?;
-        Ok(())
+        marked::set(self.environment, &self.objects.restore, name, mark).await
+    }
+
+    async fn back_up(&self, name: &str) -> Result<(), Error> {
+        let spec = EtcdBackupSpec {
+            cluster_ref: self.objects.restore.spec.cluster_ref.clone(),
+            trigger: Trigger::Restore,
+        };
+        let backups = self.environment.api::<EtcdBackup>(&self.namespace);
+        match backups
+            .create(&PostParams::default(), &EtcdBackup::new(name, spec))
+            .await
+        {
+            Err(kube::Error::Api(status)) if status.is_already_exists() => Ok(()),
+            created => Ok(created.map(drop)?),
+        }
     }
 
     /// Decrypts the backup on its way, so that its key stays in the management cluster.
@@ -196,90 +213,4 @@ impl<'a> Executor<'a> {
             .await
             .map(drop)
     }
-}
-
-fn scripts<'a>(id: &'a str, distribution: &str) -> Result<Scripts<'a>, Error> {
-    let known = Distribution::parse(distribution).map(|distribution| Scripts { id, distribution });
-    known.ok_or_else(|| Error::Failed(format!("the distribution {distribution:?} is unknown")))
-}
-
-fn parameters() -> PatchParams {
-    PatchParams {
-        field_manager: Some(BACKUP_CONTROLLER.to_owned()),
-        ..PatchParams::default()
-    }
-}
-
-/// Performs an action for a marked machine. `server` is the control plane node that it joins.
-pub(super) async fn on_marked(
-    environment: &Environment,
-    machine: &Machine,
-    mark: &Mark,
-    server: Option<&Machine>,
-    action: guard::Action,
-) -> Result<(), Error> {
-    let (hosts, scripts) = (
-        &environment.hosts,
-        scripts(&mark.restore, &mark.distribution)?,
-    );
-    let server =
-        server.ok_or_else(|| Error::Interrupted("no control plane node serves".to_owned()));
-    match action {
-        guard::Action::Stop => {
-            hosts
-                .run(machine, "stop", &scripts.stop(mark.keeps.as_deref()))
-                .await?
-        }
-        guard::Action::Resume => {
-            hosts
-                .run(machine, "start", &scripts.resume(mark.keeps.as_deref()))
-                .await?
-        }
-        guard::Action::Empty => {
-            let note = "deleting the etcd data from before the restore".to_owned();
-            environment
-                .record(machine, EventKind::Normal, "Emptying", note)
-                .await;
-            hosts.run(machine, "empty", &scripts.empty()).await?
-        }
-        guard::Action::ForgetNode => {
-            hosts
-                .run(
-                    server?,
-                    "delete a Node through",
-                    &forget_node(&machine.name_any()),
-                )
-                .await?
-        }
-        guard::Action::Release => {
-            let server = server?;
-            let script = scripts.release(
-                server.address().unwrap_or_default(),
-                &hosts.token(server).await?,
-            );
-            hosts.run(machine, "start", &script).await?
-        }
-        guard::Action::Unmark => return unmark(environment, machine).await,
-    };
-    Ok(())
-}
-
-async fn unmark(environment: &Environment, machine: &Machine) -> Result<(), Error> {
-    let path = |map: &str| format!("/metadata/{map}/{}", labels::RESTORE.replace('/', "~1"));
-    let operations = json!([
-        {"op": "test", "path": path("annotations"), "value": machine.annotations().get(labels::RESTORE)},
-        {"op": "remove", "path": path("annotations")},
-        {"op": "remove", "path": path("labels")},
-    ]);
-    let patch: json_patch::Patch =
-        serde_json::from_value(operations).map_err(Error::cannot("encode a patch"))?;
-    let machines = environment.api::<Machine>(&machine.namespace().unwrap_or_default());
-    machines
-        .patch_metadata(
-            &machine.name_any(),
-            &parameters(),
-            &Patch::Json::<()>(patch),
-        )
-        .await?;
-    Ok(())
 }

@@ -1,4 +1,4 @@
-//! Decides what happens to a control plane node that a restore has marked.
+//! Decides what happens to a node that a restore has marked.
 
 use nico_api::etcd_restore::{Mark, Part};
 use nico_distribution::{Stage, Survey};
@@ -11,7 +11,7 @@ pub(super) struct Observed {
     pub(super) is_claimed: bool,
     /// `None` if the host does not respond.
     pub(super) host: Option<Survey>,
-    /// Whether a control plane node without a mark serves the cluster now. Observed only if [`needs_server`].
+    /// Whether a control plane node with current data serves the cluster now. Observed only if [`needs_server`].
     pub(super) has_server: bool,
 }
 
@@ -22,25 +22,35 @@ pub(super) enum Action {
     /// Starts the host with its old data.
     Resume,
     Empty,
-    /// Deletes the machine's Node, which the emptied host could not take over.
-    ForgetNode,
+    /// Prepares the machine's Node and its Pods for the emptied host.
+    HandOver,
     /// Lets the emptied host join.
     Release,
+    /// Changes the mark, so that the cluster joins the host.
+    MarkRejoining,
+    /// Compares the data of the new member with the cluster's, and removes the traces of the restore.
+    Finish,
+    /// Lets a worker notice the restore.
+    Reconnect,
     /// Removes the mark, unless another restore has replaced it.
     Unmark,
 }
 
 /// Whether the next step depends on a node that serves. Stopping a host never waits for that.
 pub(super) fn needs_server(observed: &Observed) -> bool {
-    let with_server = Observed {
-        has_server: true,
-        ..observed.clone()
+    let with = |has_server| {
+        plan(&Observed {
+            has_server,
+            ..observed.clone()
+        })
     };
-    plan(&with_server).contains(&Action::Release)
+    with(true) != with(false)
 }
 
 pub(super) fn plan(observed: &Observed) -> Vec<Action> {
-    use Action::{Empty, ForgetNode, Release, Resume, Stop, Unmark};
+    use Action::{
+        Empty, Finish, HandOver, MarkRejoining, Reconnect, Release, Resume, Stop, Unmark,
+    };
     let Observed { mark, host, .. } = observed;
     // A machine that has left has been reset, and may soon have the data of another cluster.
     if !observed.is_claimed {
@@ -61,10 +71,12 @@ pub(super) fn plan(observed: &Observed) -> Vec<Action> {
     match mark.part {
         Part::Returning if !mark.is_stale => vec![Resume, Unmark],
         Part::Returning if host.stage_in(&mark.restore) == Some(Stage::Released) => {
-            join(&[Release, Unmark])
+            join(&[Release, MarkRejoining])
         }
         Part::Stopped | Part::Returning if !is_stopped => vec![Stop],
-        Part::First | Part::Stopped => vec![],
-        Part::Returning => join(&[Empty, ForgetNode, Release, Unmark]),
+        Part::Returning => join(&[Empty, HandOver, Release, MarkRejoining]),
+        Part::Rejoining if host.has_joined() => join(&[Finish, Unmark]),
+        Part::Worker => join(&[Reconnect, Unmark]),
+        Part::First | Part::Stopped | Part::Rejoining => vec![],
     }
 }

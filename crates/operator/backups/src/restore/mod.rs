@@ -1,14 +1,17 @@
-//! The EtcdRestore controller, and the guard for the control plane nodes that a restore has marked.
+//! The EtcdRestore controller, and the guard for the nodes that a restore has marked.
 //!
 //! A restore marks every control plane Machine before it touches a host. It then changes only the first node. The
-//! guard stops all others, whenever they respond, and later empties them or starts them again.
+//! guard stops all others, whenever they respond, and later empties them or starts them again. An emptied node keeps
+//! its mark until it has joined.
 //!
-//! - [`proposal`]: chooses the first node, and words the plan that a user approves
+//! - [`proposal`]: chooses the first node; [`description`]: words the plan that a user approves
 //! - [`plan`]: the next actions of a restore; [`guard`](mod@guard): those of a marked machine
-//! - [`observe`], [`execute`]: their I/O; [`reconnect`]: the workers and the token after a restore
+//! - [`observe`], [`execute`], [`marked`]: their I/O; [`reconnect`]: the workers, Pods and token after a restore
 
+mod description;
 mod execute;
 mod guard;
+mod marked;
 mod observe;
 mod plan;
 mod proposal;
@@ -20,7 +23,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use kube::ResourceExt;
-use nico_api::etcd_restore::Mark;
+use nico_api::etcd_restore::{Mark, Part};
 use nico_api::{EtcdRestore, Machine, labels};
 use nico_runtime::events::EventKind;
 
@@ -30,6 +33,9 @@ use execute::Executor;
 
 /// Interval at which a waiting restore, and a marked machine, are looked at.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Interval for a marked machine that cannot form a second cluster.
+const RELAXED_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Interval while a plan waits for its approval, which triggers a reconcile by itself.
 const APPROVAL_INTERVAL: Duration = Duration::from_secs(60);
@@ -88,15 +94,17 @@ pub(crate) async fn guard(
     let (mut server, mut _lock) = (None, None);
     if guard::needs_server(&observed) {
         // etcd takes one new member at a time.
-        _lock = Some(
-            environment
-                .lock(
-                    "join",
-                    &namespace,
-                    machine.label(labels::CLUSTER).unwrap_or_default(),
-                )
-                .await,
-        );
+        if observed.mark.part == Part::Returning {
+            _lock = Some(
+                environment
+                    .lock(
+                        "join",
+                        &namespace,
+                        machine.label(labels::CLUSTER).unwrap_or_default(),
+                    )
+                    .await,
+            );
+        }
         server = observe::server(environment, &machine).await?;
         observed.has_server = server.is_some();
     }
@@ -106,7 +114,7 @@ pub(crate) async fn guard(
         if Mark::of(&machines.get(&name).await?).as_ref() != Some(&observed.mark) {
             break;
         }
-        if let Err(error) = execute::on_marked(
+        if let Err(error) = marked::perform(
             environment,
             &machine,
             &observed.mark,
@@ -126,5 +134,8 @@ pub(crate) async fn guard(
             return Err(error);
         }
     }
-    Ok(Some(POLL_INTERVAL))
+    Ok(Some(match observed.mark.part {
+        Part::Rejoining | Part::Worker => RELAXED_INTERVAL,
+        Part::First | Part::Stopped | Part::Returning => POLL_INTERVAL,
+    }))
 }

@@ -75,6 +75,25 @@ pub(super) async fn restore(
         }
         _ => None,
     };
+    let undo_result = match &status.undo_backup {
+        Some(name) => {
+            environment
+                .api::<EtcdBackup>(&namespace)
+                .get_opt(name)
+                .await?
+        }
+        None => None,
+    };
+    let undo_result = undo_result
+        .filter(EtcdBackup::is_finished)
+        .map(|it| match it.is_good() {
+            true => Ok(()),
+            false => Err(it.status.and_then(|it| it.message).unwrap_or_default()),
+        });
+    let skips_backup = restore
+        .annotations()
+        .get(labels::SKIP_BACKUP)
+        .is_some_and(|it| it == "true");
     let answer = state.restore.filter(|it| it.name == restore.name_any());
     // A host that is off delays each decision, so only the hosts that matter are asked.
     let matters = |machine: &Machine| match status.step {
@@ -123,6 +142,8 @@ pub(super) async fn restore(
         backup,
         manifest,
         warning,
+        undo_name: (!skips_backup).then(|| undo_name(&restore)),
+        undo_result,
         canceled,
         answer,
         hosts,
@@ -135,6 +156,15 @@ pub(super) async fn restore(
             control_plane,
         },
     ))
+}
+
+/// A restore's own name may be used again, and a backup is never replaced.
+fn undo_name(restore: &EtcdRestore) -> String {
+    let created = restore
+        .creation_timestamp()
+        .map(|it| it.0)
+        .unwrap_or_default();
+    EtcdRestore::request(restore.spec.clone(), created).name_any() + "-undo"
 }
 
 pub(super) async fn marked(
@@ -154,7 +184,7 @@ pub(super) async fn marked(
     }
 }
 
-/// Finds a control plane node of the machine's cluster that has no mark and serves.
+/// Finds a control plane node of the machine's cluster that serves with current data; the machine itself comes last.
 pub(super) async fn server(
     environment: &Environment,
     machine: &Machine,
@@ -163,11 +193,17 @@ pub(super) async fn server(
         machine.namespace().unwrap_or_default(),
         machine.label(labels::CLUSTER).unwrap_or_default(),
     );
-    for other in environment
+    let mut all = environment
         .machines(&namespace, cluster, Role::ControlPlane)
-        .await?
-    {
-        if Mark::of(&other).is_none()
+        .await?;
+    all.sort_by_key(|it| {
+        (
+            it.metadata.name == machine.metadata.name,
+            Mark::of(it).is_some(),
+        )
+    });
+    for other in all {
+        if Mark::is_current(&other)
             && environment
                 .hosts
                 .survey(&other)

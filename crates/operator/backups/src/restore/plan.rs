@@ -3,20 +3,18 @@
 //! Until the step `Completing`, no data is deleted and everything can be undone. The first node starts only while
 //! every other node that responds is stopped, and those start again only once it is stopped or they are empty.
 
-use jiff::{SignedDuration, Timestamp};
+mod approval;
+
+use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use nico_api::EtcdRestoreStatus;
 use nico_api::etcd_restore::{Mark, Part, RestoreInProgress, RestoreStep};
 use nico_api::machine_operation::OperationPhase;
 use nico_distribution::{Distribution, Stage, Survey};
 
-use super::proposal::{self, Choice, Host, Refusal};
+use super::proposal::{self, Host};
 use crate::archive::Manifest;
 use crate::error::Error;
-
-/// How long a restore waits until it can make a plan, and until the plan is approved.
-const PLAN_TIMEOUT: SignedDuration = SignedDuration::from_mins(3);
-const APPROVAL_TIMEOUT: SignedDuration = SignedDuration::from_hours(1);
 
 /// The state of a restore and its cluster.
 #[derive(Clone, Debug, Default)]
@@ -30,6 +28,10 @@ pub(super) struct Observed {
     pub(super) manifest: Option<Result<Manifest, String>>,
     /// The reason why the user may mean another backup.
     pub(super) warning: Option<String>,
+    /// The name for a backup of the data that is replaced; `None` if the user wants none.
+    pub(super) undo_name: Option<String>,
+    /// The result of that backup, once it has ended.
+    pub(super) undo_result: Option<Result<(), String>>,
     /// The machine that the user has chosen.
     pub(super) machine: Option<String>,
     pub(super) is_approved: bool,
@@ -53,6 +55,8 @@ pub(super) enum Action {
     Report(Box<EtcdRestoreStatus>),
     SetFinalizer(bool),
     Mark(String, Mark),
+    /// Requests the backup with this name.
+    BackUp(String),
     /// The following act on the first node.
     Upload,
     Stop,
@@ -61,6 +65,8 @@ pub(super) enum Action {
     Unmark,
     /// Updates the token's Secret, deletes the Nodes of departed machines, and restarts the workers.
     Reconnect,
+    /// Removes the traces of the restore. A failure is only reported.
+    CleanUp,
 }
 
 pub(super) fn plan(observed: &Observed, now: Timestamp) -> Vec<Action> {
@@ -113,12 +119,10 @@ impl Planner<'_> {
         self.report(|it| it.message = Some(message))
     }
 
-    fn go_to(&self, step: RestoreStep, message: &str) -> Vec<Action> {
-        self.report(|it| (it.step, it.message) = (Some(step), Some(message.to_owned())))
-    }
-
     fn give_up(&self, cause: &str) -> Vec<Action> {
-        self.go_to(RestoreStep::Undoing, cause)
+        self.report(|it| {
+            (it.step, it.message) = (Some(RestoreStep::Undoing), Some(cause.to_owned()));
+        })
     }
 
     fn end(&self, phase: OperationPhase, message: String) -> Vec<Action> {
@@ -133,10 +137,6 @@ impl Planner<'_> {
             OperationPhase::Failed,
             format!("{cause}; nothing was changed"),
         )
-    }
-
-    fn is_older_than(&self, limit: SignedDuration) -> bool {
-        self.now.duration_since(self.observed.created) > limit
     }
 
     fn name(&self) -> &str {
@@ -157,7 +157,7 @@ impl Planner<'_> {
     fn has_our_mark(&self, host: &Host) -> bool {
         host.mark
             .as_ref()
-            .is_some_and(|it| it.restore == self.observed.id)
+            .is_some_and(|it| it.restore == self.observed.id && it.part != Part::Rejoining)
     }
 
     fn mark_for(&self, host: &Host, part: Part, is_stale: bool) -> Mark {
@@ -172,6 +172,8 @@ impl Planner<'_> {
             part,
             is_stale,
             keeps: host.mark.as_ref().and_then(|it| it.keeps.clone()),
+            restarts_pods: self.observed.status.restarts_pods
+                || host.is_stale() && host.mark.iter().any(|it| it.restarts_pods),
         }
     }
 
@@ -179,80 +181,6 @@ impl Planner<'_> {
     fn mark(&self, host: &Host, part: Part, is_stale: bool) -> Option<Action> {
         let mark = self.mark_for(host, part, is_stale);
         (host.mark.as_ref() != Some(&mark)).then(|| Action::Mark(host.name.clone(), mark))
-    }
-
-    fn blocker(&self) -> Option<String> {
-        let rival = self.observed.rival.as_ref();
-        (self.observed.canceled.clone()).or(rival.map(|it| format!("EtcdRestore {it} is running")))
-    }
-
-    fn propose(&self) -> Vec<Action> {
-        let Observed {
-            hosts,
-            backup,
-            members,
-            ..
-        } = self.observed;
-        let (named, manifest) = (
-            self.observed.machine.as_deref(),
-            self.observed.manifest.as_ref(),
-        );
-        let choice = match (self.blocker(), manifest) {
-            (Some(cause), _) => Err(Refusal::Final(cause)),
-            (None, Some(Err(cause))) => Err(Refusal::Final(cause.clone())),
-            (None, Some(Ok(manifest))) => proposal::target(hosts, named, manifest),
-            (None, None) => proposal::survivor(hosts, named, self.observed.is_down),
-        };
-        let manifest = manifest.and_then(|it| it.as_ref().ok());
-        match choice {
-            Err(Refusal::NotYet(cause)) if !self.is_older_than(PLAN_TIMEOUT) => {
-                self.say(format!("waiting: {cause}"))
-            }
-            Err(Refusal::NotYet(cause) | Refusal::Final(cause)) => self.refuse(&cause),
-            Ok(choice) => self.report(|it| {
-                (it.phase, it.step) = (Some(OperationPhase::Pending), Some(RestoreStep::Planned));
-                it.message = Some("waiting for approval".to_owned());
-                it.plan = proposal::describe(hosts, &choice, backup.as_deref().zip(manifest));
-                it.plan.extend(self.observed.warning.clone());
-                it.distribution = Some(choice.distribution.to_string());
-                it.machine = Some(choice.machine);
-                it.kubernetes_version = manifest.and_then(|it| it.kubernetes_version.clone());
-                let before = manifest.iter().flat_map(|it| &it.machines);
-                it.departed_machines = before.filter(|it| !members.contains(it)).cloned().collect();
-            }),
-        }
-    }
-
-    fn begin(&self) -> Vec<Action> {
-        let observed = self.observed;
-        let expired = self
-            .is_older_than(APPROVAL_TIMEOUT)
-            .then(|| "the plan was not approved within an hour".to_owned());
-        if let Some(cause) = self.blocker().or(expired) {
-            return self.refuse(&cause);
-        } else if !observed.is_approved {
-            return vec![];
-        }
-        // Lost members may have returned while the user read the plan.
-        if observed.backup.is_none() {
-            match proposal::survivor(
-                &observed.hosts,
-                observed.machine.as_deref(),
-                observed.is_down,
-            ) {
-                Ok(Choice { machine, .. }) if machine == self.name() => {}
-                Ok(Choice { machine, .. }) => {
-                    return self.refuse(&format!("{machine} has the newest data by now"));
-                }
-                Err(Refusal::NotYet(cause) | Refusal::Final(cause)) => return self.refuse(&cause),
-            }
-        }
-        let started = self.report(|it| {
-            (it.phase, it.step) = (Some(OperationPhase::Running), Some(RestoreStep::Restoring));
-            it.message = Some("suspending rollouts".to_owned());
-            it.started_at = Some(Time(self.now));
-        });
-        [vec![Action::SetFinalizer(true)], started].concat()
     }
 
     fn restore(&self) -> Vec<Action> {
@@ -272,6 +200,25 @@ impl Planner<'_> {
         let has_begun = host.stage_in(id) == Some(Stage::Replaced);
         if observed.backup.is_none() && !has_begun && observed.hosts.iter().any(Host::has_leader) {
             return self.give_up("etcd has regained its quorum");
+        }
+        if let Some(backup) = observed
+            .status
+            .undo_backup
+            .as_ref()
+            .filter(|_| !self.has_our_mark(first))
+        {
+            match &observed.undo_result {
+                None => {
+                    return announce(
+                        format!("backing up the current data as {backup}"),
+                        &[Action::BackUp(backup.clone())],
+                    );
+                }
+                Some(Err(cause)) => return self.refuse(&format!(
+                    "{cause}; to restore without a backup of the current data, use --skip-backup"
+                )),
+                Some(Ok(())) => {}
+            }
         }
         let mut marks = Vec::from_iter(self.mark(first, Part::First, first.is_stale()));
         if observed.backup.is_some() && host.backup.as_ref() != Some(id) {
@@ -307,11 +254,12 @@ impl Planner<'_> {
             format!("starting {name} as the only member of etcd"),
             &[Action::Start],
         );
-        [
-            starting,
-            self.go_to(RestoreStep::Completing, "the API works again"),
-        ]
-        .concat()
+        let started = self.report(|it| {
+            it.step = Some(RestoreStep::Completing);
+            it.message = Some("the API works again".to_owned());
+            it.restarts_pods = observed.backup.is_some() && !host.raises_revision;
+        });
+        [starting, started].concat()
     }
 
     fn problem(&self, host: &Survey) -> Option<String> {
@@ -347,6 +295,7 @@ impl Planner<'_> {
                 .filter(|_| observed.canceled.is_none())
                 .map(|_| Action::Reconnect),
         );
+        actions.push(Action::CleanUp);
         let message = format!(
             "{name} serves the cluster again, and the other control plane nodes join it as they respond"
         );
@@ -393,7 +342,11 @@ impl Planner<'_> {
         }
         let marked = observed.hosts.iter().filter(|it| self.has_our_mark(it));
         actions.extend(marked.filter_map(|it| self.mark(it, Part::Returning, it.is_stale())));
-        let message = format!("{cause}; {name} and the other nodes return to their previous data");
+        let mut message =
+            format!("{cause}\n{name} and the other nodes return to their previous data.");
+        if observed.backup.is_none() && observed.canceled.is_none() {
+            message += " If the API stays down, restore the last backup with `nico etcd restore`.";
+        }
         [actions, self.end(OperationPhase::Failed, message)].concat()
     }
 }

@@ -1,11 +1,15 @@
-//! Chooses the node around which a control plane is rebuilt, and words the plan.
+//! Chooses the node around which a control plane is rebuilt, and checks that it can be.
 
 use kube::ResourceExt;
 use nico_api::EtcdBackup;
 use nico_api::etcd_restore::Mark;
 use nico_distribution::{Distribution, LocalEtcd, Survey};
+use nico_terminal::text::size;
 
 use crate::archive::Manifest;
+
+/// Space for two segments of etcd's write-ahead log, and for the first writes.
+const RESERVE_BYTES: u64 = 200_000_000;
 
 /// A control plane machine.
 #[derive(Clone, Debug)]
@@ -113,6 +117,14 @@ pub(super) fn survivor(
         .survey
         .as_ref()
         .and_then(|it| it.inspection.distribution);
+    let problem = |it: &Survey| {
+        it.recovery_problem
+            .clone()
+            .or_else(|| lack_of_space(it, it.data_bytes))
+    };
+    if let Some(problem) = newest.survey.as_ref().and_then(problem) {
+        return Err(Refusal::Final(format!("{}: {problem}", newest.name)));
+    }
     match (distribution, unknown) {
         (None, _) => Err(Refusal::Final(
             "NICO can recover only k3s, RKE2, k0s and kubeadm".to_owned(),
@@ -146,7 +158,15 @@ pub(super) fn target(
         .into_iter()
         .filter(|it| it.is_selected);
     let candidates = candidates.filter_map(|it| Some((it, it.survey.as_ref()?)));
-    let problem = |survey| problem(survey, distribution, backup.kubernetes_version.as_deref());
+    let problem = |survey: &Survey| {
+        let other_ca = "the backup has another CA, and the host's system has no hook `init`";
+        problem(survey, distribution, backup.kubernetes_version.as_deref())
+            .or_else(|| {
+                (survey.keeps_ca && has_other_ca(survey, backup)).then(|| other_ca.to_owned())
+            })
+            // The backup, the new data, and the copy that a distribution or a defragmentation makes.
+            .or_else(|| lack_of_space(survey, backup.snapshot_bytes.saturating_mul(3)))
+    };
     let best = candidates.min_by_key(|(host, survey)| {
         (
             problem(survey).is_some(),
@@ -214,53 +234,21 @@ pub(super) fn earlier_incarnation(backups: &[EtcdBackup], chosen: &str) -> Optio
     ))
 }
 
-/// Words what will happen and what is lost. `backup` is absent in a recovery.
-pub(super) fn describe(
-    hosts: &[Host],
-    choice: &Choice,
-    backup: Option<(&str, &Manifest)>,
-) -> Vec<String> {
-    let first = &choice.machine;
-    let names = |responds: bool| {
-        let others = hosts
-            .iter()
-            .filter(|it| it.name != *first && it.survey.is_some() == responds);
-        let names = Vec::from_iter(others.map(|it| it.name.as_str()));
-        (!names.is_empty()).then(|| names.join(", "))
-    };
-    let mut lines = vec![match backup {
-        Some((name, _)) => format!(
-            "{first} becomes the only member of etcd, with the data of backup {name}, which is intact."
-        ),
-        None => format!("{first} becomes the only member of etcd, with its own data."),
-    }];
-    lines.extend(
-        names(true)
-            .map(|it| format!("Stopped, and emptied to join again once {first} serves: {it}.")),
-    );
-    lines.extend(names(false).map(|it| {
+/// Whether the host is part of another cluster than the one that was backed up.
+pub(super) fn has_other_ca(host: &Survey, backup: &Manifest) -> bool {
+    let hashes = host.ca.as_ref().zip(backup.incarnation.as_ref());
+    hashes.is_some_and(|(own, start)| !own.starts_with(start))
+}
+
+fn lack_of_space(host: &Survey, bytes: u64) -> Option<String> {
+    let (needed, free) = (bytes.saturating_add(RESERVE_BYTES), host.free_bytes?);
+    (free < needed).then(|| {
         format!(
-            "Unreachable, and emptied to join again on return: {it}. Make sure that they are off."
+            "it needs {} of disk space, and has {}",
+            size(needed),
+            size(free)
         )
-    }));
-    match backup {
-        Some((_, manifest)) => {
-            lines.push("The workers restart Kubernetes.".to_owned());
-            lines.push(format!(
-                "Lost: every change to Kubernetes objects since {:.0}. Volumes are not restored.",
-                manifest.time
-            ));
-        }
-        None => lines.push(format!(
-            "Lost: any write that the other members accepted and {first} has not received."
-        )),
-    }
-    if hosts.iter().any(Host::has_leader) {
-        lines.push(
-            "Warning: the cluster's etcd works at present, and its data is replaced.".to_owned(),
-        );
-    }
-    lines
+    })
 }
 
 #[cfg(test)]

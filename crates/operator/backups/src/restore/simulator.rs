@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use jiff::Timestamp;
-use nico_api::etcd_restore::{Mark, RestoreInProgress, RestoreStep};
+use nico_api::etcd_restore::{Mark, Part, RestoreInProgress, RestoreStep};
 use nico_api::machine_operation::OperationPhase;
 use nico_distribution::{ApiServer, Distribution, Inspection, LocalEtcd, Stage, Survey};
 use nico_etcd::{Member, MemberId, Report};
@@ -65,6 +65,16 @@ impl Node {
         if self.restore != id || self.stage == Stage::Released {
             self.put_back(keeps);
             (self.restore, self.stage) = (id.to_owned(), Stage::Stopped);
+        }
+    }
+
+    fn is_current(&self) -> bool {
+        self.mark.iter().all(|it| it.part == Part::Rejoining)
+    }
+
+    fn clean_up(&mut self) {
+        if self.is_on && self.stage == Stage::Released {
+            (self.restore, self.backup) = (String::new(), None);
         }
     }
 
@@ -181,7 +191,7 @@ impl World {
 
     fn server(&self) -> Option<usize> {
         (0..self.nodes.len()).find(|it| {
-            self.nodes[*it].mark.is_none() && self.survey(*it).is_some_and(|it| it.serves())
+            self.nodes[*it].is_current() && self.survey(*it).is_some_and(|it| it.serves())
         })
     }
 
@@ -195,6 +205,7 @@ impl World {
             id: format!("restore-{}", self.restores),
             backup: has_backup.then(|| "backup".to_owned()),
             manifest: has_backup.then_some(Ok(manifest)),
+            undo_name: Some("undo".to_owned()),
             is_approved: true,
             is_down: true,
             ..plan::Observed::default()
@@ -273,6 +284,14 @@ impl World {
                 self.nodes[name.parse::<usize>().unwrap()].mark = Some(mark.clone());
             }
             Action::Unmark => node.mark = None,
+            Action::BackUp(_) => {
+                restore.undo_result = Some(if fails {
+                    Err("no space".to_owned())
+                } else {
+                    Ok(())
+                });
+            }
+            Action::CleanUp => node.clean_up(),
             Action::SetFinalizer(true) | Action::Reconnect => {}
             _ if !node.is_on => return Err(Error::Interrupted("off".to_owned())),
             Action::Upload => node.backup = Some(id.clone()),
@@ -281,6 +300,9 @@ impl World {
                 return Err(Error::Failed("not stopped".to_owned()));
             }
             Action::Start => {
+                assert!(
+                    restore.status.undo_backup.is_none() || restore.undo_result == Some(Ok(()))
+                );
                 if node.stage == Stage::Stopped {
                     (node.replaced, node.stage) = (node.data.take(), Stage::Replaced);
                 }
@@ -324,11 +346,19 @@ impl World {
         match action {
             _ if node.mark.as_ref() != Some(&mark) => node.guard.clear(),
             guard::Action::Unmark => node.mark = None,
+            guard::Action::MarkRejoining => {
+                node.mark = Some(Mark {
+                    part: Part::Rejoining,
+                    is_stale: false,
+                    ..mark
+                });
+            }
             _ if !node.is_on => node.guard.clear(),
             guard::Action::Stop => node.stop(&mark.restore, mark.keeps.as_ref()),
             guard::Action::Resume => {
                 node.put_back(mark.keeps.as_ref());
                 node.release();
+                node.clean_up();
             }
             guard::Action::Empty | guard::Action::Release if node.restore != mark.restore => {
                 node.guard.clear();
@@ -336,7 +366,8 @@ impl World {
             guard::Action::Empty => {
                 (node.data, node.replaced, node.stage) = (None, None, Stage::Emptied);
             }
-            guard::Action::ForgetNode => {}
+            guard::Action::HandOver | guard::Action::Reconnect => {}
+            guard::Action::Finish => node.clean_up(),
             guard::Action::Release => node.release(),
         }
         if is_cut_off {
@@ -361,7 +392,7 @@ impl World {
             }
             _ => {
                 let is_empty =
-                    |it: &Node| it.is_on && it.data.is_none() && it.mark.is_none() && !it.is_fenced;
+                    |it: &Node| it.is_on && it.data.is_none() && it.is_current() && !it.is_fenced;
                 if let Some((cluster, index)) = server.zip(self.nodes.iter().position(is_empty)) {
                     (self.nodes[index].data, self.nodes[index].has_system) = (Some(cluster), true);
                     self.members[cluster].insert(index);
@@ -415,7 +446,7 @@ impl World {
         let quorums = self.quorums();
         let is_returning = |index: &usize| {
             let node = &self.nodes[*index];
-            node.mark.is_some() && !node.is_fenced && self.seen.get(index) != Some(&node.boots)
+            !node.is_current() && !node.is_fenced && self.seen.get(index) != Some(&node.boots)
         };
         let clusters = quorums.iter().filter(|it| !it.iter().all(is_returning));
         if clusters.count() > 1 {

@@ -141,7 +141,7 @@ impl Action {
                     Trigger::Upgrade => "Kubernetes is about to be upgraded",
                     Trigger::Removal => "a control plane node is about to leave",
                     Trigger::Deletion => "the cluster is being deleted",
-                    Trigger::Schedule | Trigger::Manual => "backup.interval has passed",
+                    Trigger::Schedule | Trigger::Manual | Trigger::Restore => "backup.interval has passed",
                 }
                 .to_owned(),
             ),
@@ -190,6 +190,11 @@ impl Action {
                     false => format!("reboot {machine}"),
                 },
                 "it needs a restart, and has passed the disruption check".to_owned(),
+            ),
+            Self::RequestDefragmentation { machine, .. } => step(
+                Some(machine),
+                format!("defragment the etcd member of {machine}"),
+                "its database is full, or has much unused space".to_owned(),
             ),
             Self::ApproveOperation { machine, name, .. } => step(
                 Some(machine),

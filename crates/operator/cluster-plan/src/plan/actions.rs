@@ -22,7 +22,8 @@ use super::readiness::has_run;
 use super::rollout::{Blocker, Move};
 use super::secret_actions;
 use super::{
-    Assessment, adoption, backups, deletion, has_finalizer, recreation, renewal, takeover,
+    Assessment, adoption, backups, defragmentation, deletion, has_finalizer, recreation, renewal,
+    takeover,
 };
 
 /// The next actions for a cluster that is not being deleted. Machines are released and claimed
@@ -77,6 +78,7 @@ pub(super) fn of(
     actions.extend(retries(inventory, assessment));
     actions.extend(installed(inventory, assessment));
     actions.extend(kubeconfig(observed, assessment, now));
+    actions.extend(defragmentation::due(inventory, now));
     actions.extend(backups::due(observed, &assessment.rollout, now));
     actions
 }

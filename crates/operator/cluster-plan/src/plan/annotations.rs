@@ -27,6 +27,15 @@ pub struct RolloutAnnotations {
 }
 
 impl RolloutAnnotations {
+    /// Whether the update that starts now has no healthy state to compare with.
+    pub fn is_repair(&self) -> bool {
+        let check = &self.health_check;
+        self.changing_since.is_some()
+            && self.previous.is_some()
+            && check.before.is_none()
+            && !check.has_passed()
+    }
+
     /// Reads the annotations of `configuration`.
     pub fn of(configuration: &NixosConfiguration) -> Self {
         Self {

@@ -26,8 +26,9 @@ use super::selection::Selection;
 use super::topology::Topology;
 
 use super::{
-    adoption, approval, attempt, backups, cluster_init, configuration, history, installation,
-    readiness, reboots, restart, restore, rollback, rollout, selection, topology, window,
+    adoption, approval, attempt, backups, cluster_init, configuration, defragmentation, history,
+    installation, readiness, reboots, restart, restore, rollback, rollout, selection, topology,
+    window,
 };
 
 /// The planner's conclusions about a cluster that is not being deleted.
@@ -143,6 +144,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
     let is_requested = |operation: &&MachineOperation| {
         operation.labels().get(labels::CLUSTER) == Some(&cluster_label)
             && !operation.spec.type_.is_disruptive()
+            || defragmentation::is_open(operation)
     };
     // The machines of an adopted cluster do not leave it; see `adoption::releases`.
     let (leaving, released) = match is_adopted {

@@ -9,7 +9,7 @@ mod reports;
 
 use nico_api::kubernetes_cluster::{EtcdClusterStatus, EtcdMemberStatus};
 use nico_api::names::MachineName;
-use nico_etcd::{EtcdStatus, MemberId, Quorum};
+use nico_etcd::{EtcdStatus, MemberId, Quorum, Space};
 
 use super::inventory::Inventory;
 
@@ -45,6 +45,8 @@ pub struct Peer {
     pub is_presumed: bool,
     /// The reason why the member is unhealthy. The caller prepends the member's name.
     pub problem: Option<String>,
+    /// The size of the member's database, if it has reported one.
+    pub space: Option<Space>,
 }
 
 impl Membership {
@@ -69,6 +71,17 @@ impl Membership {
     /// Whether etcd has a leader, and therefore a quorum, even if NICO can confirm the health of too few members.
     pub(super) fn has_leader(&self) -> bool {
         self.peers.iter().any(|peer| peer.is_leader)
+    }
+
+    /// Whether a member has exceeded its quota.
+    pub(super) fn is_full(&self) -> bool {
+        self.alarms.iter().any(|it| it == "NOSPACE")
+    }
+
+    /// The reason why etcd refuses writes.
+    pub(super) fn refusal(&self) -> Option<String> {
+        let alarm = self.alarms.first().filter(|_| self.has_leader())?;
+        Some(format!("etcd has the alarm {alarm}, and refuses writes"))
     }
 
     /// The member of a machine.
@@ -98,7 +111,11 @@ impl Membership {
             })
         };
         let leader = self.peers.iter().find(|peer| peer.is_leader);
+        let spaces = self.peers.iter().filter_map(|it| it.space);
+        let fullest = spaces.min_by_key(|it| it.quota.saturating_sub(it.size));
         self.is_observed().then(|| EtcdClusterStatus {
+            size_bytes: fullest.and_then(|it| it.size.try_into().ok()),
+            quota_bytes: fullest.and_then(|it| it.quota.try_into().ok()),
             members: self.peers.iter().filter_map(member).collect(),
             leader: leader.map(|peer| peer.name.clone()),
             alarms: self.alarms.clone(),

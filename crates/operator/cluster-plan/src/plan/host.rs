@@ -15,6 +15,8 @@ pub struct Host {
     /// Whether NICO can change the host: it is reachable over SSH, is not in maintenance, is not
     /// the host of another Machine, and no restore keeps it out.
     pub is_available: bool,
+    /// Whether a restore has emptied the host, which has not been seen in etcd since.
+    pub(super) is_emptied: bool,
     /// Whether the host is a control plane that registers no Node.
     pub is_nodeless: bool,
     /// The version of the API server, if the host has no Node that reports one.
@@ -58,6 +60,7 @@ impl Host {
                     && it.duplicate().is_none()
                     && !Mark::excludes(it)
             }),
+            is_emptied: view.machine.is_some_and(Mark::is_rejoining),
             is_nodeless: view.is_nodeless,
             version: (view.is_nodeless.then(|| nodeless::version(inventory, name))).flatten(),
             control_plane: evidence.control_plane(),

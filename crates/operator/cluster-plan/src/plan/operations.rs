@@ -36,6 +36,16 @@ pub(super) fn member_removal(
     approved(owned_operation(observed, &name, spec), permit)
 }
 
+/// The operation that defragments a machine's etcd member.
+pub(super) fn defragmentation(observed: &Observed, machine: &MachineName) -> MachineOperation {
+    let name = naming::defragmentation(&observed.name(), machine.as_str());
+    owned_operation(
+        observed,
+        &name,
+        MachineOperationSpec::defragmentation(machine.as_str()),
+    )
+}
+
 /// The operation that restarts a machine.
 pub(super) fn restart(
     inventory: &Inventory<'_>,

@@ -4,6 +4,7 @@
 //! The controller runs the queries and adds the results to the snapshot; it makes no decisions itself.
 
 mod kubeconfig;
+mod substitute;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,6 +35,7 @@ pub use super::takeover::hosts_to_survey;
 pub use kubeconfig::{
     KubeconfigQuery, first_kubeconfig, kubeconfig_sources, replacement_kubeconfig,
 };
+pub use substitute::substitute_api_server;
 
 /// Whether an update, join, removal, restart or disruptive operation is pending or in progress. If so, the controller
 /// reads Pods and etcd members from the workload cluster in addition to its Nodes.
@@ -218,6 +220,8 @@ pub struct Subject {
     pub machine: MachineName,
     /// The machine's Node, if it has one.
     pub node: Option<Node>,
+    /// Up to two machines that should reach the Node's Pods. The only Node of a cluster has to reach its own.
+    pub peers: Vec<MachineName>,
     /// A text that changes whenever earlier results no longer apply.
     pub version: String,
 }
@@ -231,7 +235,24 @@ impl Subject {
         let spec = metadata.map(|it| (&it.uid, it.generation));
         let boot = node.as_ref().map(|it| (&it.uid, &it.boot_id));
         let restarts = view.operations.iter().filter(|it| it.is_finished()).count();
+        let mut peers = Vec::from_iter(
+            inventory
+                .iter()
+                .filter(|(name, it)| *name != machine && it.node.is_some_and(|it| it.ready)),
+        );
+        peers.sort_by_key(|(_, it)| {
+            (
+                it.node.is_some_and(|it| it.drain.is_some()),
+                it.claim != Some(crate::role::Role::ControlPlane),
+            )
+        });
+        let peers = Vec::from_iter(peers.into_iter().take(2).map(|it| it.0.clone()));
         Self {
+            peers: if peers.is_empty() {
+                vec![machine.clone()]
+            } else {
+                peers
+            },
             machine: machine.clone(),
             version: format!("{spec:?} {boot:?} {restarts}"),
             node,

@@ -148,6 +148,11 @@ impl MachineState {
         self.join.is_needed && self.is_up_to_date()
     }
 
+    /// Whether the machine waits for credentials after a restore, and joins with whichever system it runs.
+    pub(super) fn awaits_rejoin(&self) -> bool {
+        self.join.is_needed && self.host.is_emptied && !self.is_applying() && !self.is_starting()
+    }
+
     /// Whether the cluster has a record of the machine: a Node, or what takes its place.
     pub fn is_registered(&self) -> bool {
         match self.host.is_nodeless {

@@ -22,6 +22,7 @@
 mod blame;
 mod blocker;
 mod cluster;
+mod defragmenting;
 mod departure;
 mod disruption;
 mod drain;
@@ -242,6 +243,7 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
         Some(_) => None,
     };
     departure::plan(&mut planner);
+    defragmenting::approve(&mut planner);
     membership::clean_up(&mut planner);
     join_operations::clean_up(&mut planner);
     if failure.is_none() {

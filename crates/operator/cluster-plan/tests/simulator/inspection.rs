@@ -72,6 +72,7 @@ impl World {
             name: "NOSPACE".to_owned(),
         });
         Report {
+            space: nico_etcd::Space::default(),
             id: id_of(machine).unwrap(),
             leader: etcd.leader.as_ref().and_then(id_of),
             term: 1,

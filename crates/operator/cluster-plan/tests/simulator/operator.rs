@@ -302,6 +302,7 @@ impl World {
                 }
             }
             Action::RemoveEtcdMember { operation, .. }
+            | Action::RequestDefragmentation { operation, .. }
             | Action::RequestRestart { operation, .. } => {
                 self.approvals.insert(operation.name_any(), decision);
                 self.create_operation((**operation).clone());

@@ -1,8 +1,9 @@
-//! Tests that a node can start a Pod, and that the control plane can reach that Pod and the kubelet.
+//! Tests that a node can start a Pod, that other nodes reach that Pod, and that the API server reaches the kubelet.
 //!
 //! The test Pod needs no image. The kubelet creates its sandbox, which takes the container runtime, the pause
 //! image and the CNI plugin, before it finds that the image of the container is missing.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use http::Request;
@@ -13,8 +14,10 @@ use nico_api::labels::TEST_POD;
 use nico_runtime::causes::chain;
 use serde_json::json;
 
+use super::{Sources, limited, pod_network};
 use crate::naming;
 use crate::observed::components::{Component, Kind, State};
+use crate::plan::queries::Subject;
 
 const NAMESPACE: &str = "kube-system";
 const PREFIX: &str = "nico-test-";
@@ -78,19 +81,20 @@ impl Tests {
     /// Takes the next step of each test that has not passed.
     pub(super) async fn advance(
         &mut self,
-        client: &Client,
+        sources: Sources<'_>,
+        subject: &Subject,
         node: &str,
-        version: &str,
-    ) -> Result<(), kube::Error> {
-        let name = pod_name(version);
+    ) -> Result<(), String> {
+        let (client, name) = (sources.workload_cluster, pod_name(&subject.version));
         if self.network != Some(Ok(())) {
-            self.start = start(client, node, &name).await?;
-            self.network = None;
-            if self.start.is_ok() {
-                self.network = Some(connect_to_pod(client, &name).await);
-            }
+            let started = limited(start(client, node, &name)).await?;
+            self.network = match started {
+                Ok(address) => Some(pod_network::test(sources, subject, address).await),
+                Err(_) => None,
+            };
+            self.start = started.map(drop);
             if self.network == Some(Ok(())) {
-                delete(client, &name).await?;
+                limited(delete(client, &name)).await?;
             }
         }
         if self.kubelet != Some(Ok(())) {
@@ -132,7 +136,11 @@ fn pods(client: &Client) -> Api<Pod> {
     Api::namespaced(client.clone(), NAMESPACE)
 }
 
-async fn start(client: &Client, node: &str, name: &str) -> Result<Outcome, kube::Error> {
+async fn start(
+    client: &Client,
+    node: &str,
+    name: &str,
+) -> Result<Result<IpAddr, String>, kube::Error> {
     let Some(pod) = pods(client).get_opt(name).await? else {
         return match pods(client)
             .create(&PostParams::default(), &test_pod(node, name))
@@ -155,8 +163,8 @@ async fn start(client: &Client, node: &str, name: &str) -> Result<Outcome, kube:
             status.message.unwrap_or_default()
         )));
     }
-    if status.pod_ip.is_some() {
-        return Ok(Ok(()));
+    if let Some(address) = status.pod_ip.and_then(|it| it.parse().ok()) {
+        return Ok(Ok(address));
     }
     let warnings = format!(
         "involvedObject.uid={},type=Warning",
@@ -173,21 +181,6 @@ async fn start(client: &Client, node: &str, name: &str) -> Result<Outcome, kube:
     Ok(Err(cause.map_or(NOT_STARTED.to_owned(), |it| {
         format!("it cannot start a Pod: {it}")
     })))
-}
-
-/// Nothing listens in the Pod, so a refused connection shows that packets arrive.
-async fn connect_to_pod(client: &Client, name: &str) -> Outcome {
-    match get(
-        client,
-        &format!("/api/v1/namespaces/{NAMESPACE}/pods/{name}:9/proxy/"),
-    )
-    .await
-    {
-        Err(cause) if !cause.contains("connection refused") => {
-            Err(format!("the API server cannot reach its Pods: {cause}"))
-        }
-        _ => Ok(()),
-    }
 }
 
 async fn get(client: &Client, path: &str) -> Outcome {

@@ -9,7 +9,7 @@ use nico_ssh::{Access, AccessError, ConnectError, Deadlines, RunError};
 
 /// A POSIX shell script, given to `sh` on its standard input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Script(pub &'static str);
+pub struct Script<'a>(pub &'a str);
 
 /// The exit code and output of a script.
 pub type Output = nico_ssh::Output;
@@ -18,7 +18,7 @@ pub type Output = nico_ssh::Output;
 #[async_trait]
 pub trait Hosts: Send + Sync {
     /// Runs `script` as root on `machine`.
-    async fn run(&self, machine: &Machine, script: Script) -> Result<Output, HostError>;
+    async fn run(&self, machine: &Machine, script: Script<'_>) -> Result<Output, HostError>;
 
     /// If `machine` responds that another server has taken it over, returns a message that names that server.
     async fn other_server(&self, _machine: &Machine) -> Option<String> {
@@ -69,7 +69,7 @@ impl SshHosts {
 
 #[async_trait]
 impl Hosts for SshHosts {
-    async fn run(&self, machine: &Machine, script: Script) -> Result<Output, HostError> {
+    async fn run(&self, machine: &Machine, script: Script<'_>) -> Result<Output, HostError> {
         let session = self.access.connect(machine, &self.deadlines).await?;
         let output = session
             .run_as_root("sh -s", script.0.as_bytes(), self.run_timeout)

@@ -112,6 +112,16 @@ pub const DESCRIPTIONS: &[Metric] = &[
          not allowed), `superseded` (by a newer revision)",
     ),
     Metric::gauge(
+        "nico_etcd_size_bytes",
+        &["namespace", "cluster"],
+        "size of the database of the etcd member that is closest to its quota",
+    ),
+    Metric::gauge(
+        "nico_etcd_quota_bytes",
+        &["namespace", "cluster"],
+        "size at which that member refuses writes",
+    ),
+    Metric::gauge(
         "nico_etcd_backup_timestamp_seconds",
         &["namespace", "cluster"],
         "when the last successful backup of etcd was taken, as Unix time",

@@ -124,6 +124,8 @@ impl Collector for Clusters {
         let blockers: Family<Vec<(String, String)>, Gauge> = Family::default();
         let classes: Family<Vec<(String, String)>, Gauge> = Family::default();
         let members: Family<Vec<(String, String)>, Gauge> = Family::default();
+        let sizes: Family<Vec<(String, String)>, Gauge> = Family::default();
+        let quotas: Family<Vec<(String, String)>, Gauge> = Family::default();
         let expiries: Family<Vec<(String, String)>, Gauge> = Family::default();
         let backup_times: Family<Vec<(String, String)>, Gauge> = Family::default();
         let backup_problems: Family<Vec<(String, String)>, Gauge> = Family::default();
@@ -165,6 +167,14 @@ impl Collector for Clusters {
                 let labels = labels(&[("change", &change), ("reason", &blocker.reason)]);
                 blockers.get_or_create(&labels).inc();
             }
+            if let Some((size, quota)) = status
+                .etcd
+                .as_ref()
+                .and_then(|it| it.size_bytes.zip(it.quota_bytes))
+            {
+                sizes.get_or_create(&labels(&[])).set(size);
+                quotas.get_or_create(&labels(&[])).set(quota);
+            }
             for member in status.etcd.iter().flat_map(|etcd| &etcd.members) {
                 members.get_or_create(&labels(&[("status", "total")])).inc();
                 let healthy = members.get_or_create(&labels(&[("status", "healthy")]));
@@ -181,6 +191,10 @@ impl Collector for Clusters {
         )?;
         let help = "Number of etcd members in a cluster";
         encode(&mut encoder, "nico_cluster_etcd_members", help, &members)?;
+        let help = "Size of the database of a cluster's fullest etcd member";
+        encode(&mut encoder, "nico_etcd_size_bytes", help, &sizes)?;
+        let help = "Size at which a cluster's fullest etcd member refuses writes";
+        encode(&mut encoder, "nico_etcd_quota_bytes", help, &quotas)?;
         let help = "Time of the last successful backup of a cluster's etcd";
         encode(
             &mut encoder,

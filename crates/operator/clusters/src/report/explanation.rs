@@ -1,10 +1,11 @@
 //! Explains the state of a cluster for all views. Performs no I/O.
 //!
 //! This file words the activity of the cluster and whether it serves. The notices come from [`failures`] of
-//! machines, from the cluster's [`conditions`], from the [`requests`] of users and of Git, from
+//! machines, from the cluster's [`conditions`], from the [`requests`] of users and of Git, from [`etcd`], from
 //! [`restarts`], from the [`protection`] of data, and from the [`waits`] that the spec asks for.
 
 mod conditions;
+mod etcd;
 mod failures;
 mod protection;
 mod requests;
@@ -47,10 +48,18 @@ impl Subject<'_> {
         notices.extend(requests::notices(self));
         notices.extend(restarts::notices(self));
         notices.extend(waits::notices(self));
-        if let Some(notice) = protection::other_server(self) {
-            notices = vec![notice];
-        }
+        notices.splice(..0, etcd::space(self));
         notices.sort_by_key(|it| Reverse(it.level));
+        if let Some(notice) = protection::other_server(self).or_else(|| etcd::restore(self)) {
+            notices = vec![notice];
+        } else if let Some(missing) = etcd::missing_members(self) {
+            let is_repeated = |it: &Notice| {
+                it.reason == ClusterReason::NodesNotReady.as_str()
+                    && it.machines.iter().all(|it| missing.machines.contains(it))
+            };
+            notices.retain(|it| !is_repeated(it));
+            notices.insert(0, missing);
+        }
         let (ready, total) = self.report.nodes();
         Explanation {
             namespace: self.report.namespace.clone(),
@@ -61,7 +70,10 @@ impl Subject<'_> {
                 || self.is_deleted()
                 || self.concern(ClusterReason::Restoring).is_some(),
             service: sentence(&self.service()),
-            healthy: ready == total && !self.report.silent && self.report.running().is_some(),
+            healthy: ready == total
+                && self.concern(ClusterReason::EtcdReadOnly).is_none()
+                && !self.report.silent
+                && self.report.running().is_some(),
             notices,
         }
     }
@@ -169,6 +181,9 @@ impl Subject<'_> {
             _ if self.is_deleted() => "the cluster is being shut down".to_owned(),
             _ if self.concern(ClusterReason::EtcdQuorumLost).is_some() => {
                 "the cluster's API is down, and Pods that are running keep running".to_owned()
+            }
+            _ if self.concern(ClusterReason::EtcdReadOnly).is_some() => {
+                "the cluster's API is read-only, and Pods that are running keep running".to_owned()
             }
             _ if report.silent => "NICO cannot tell whether the cluster serves".to_owned(),
             None => format!("the cluster has not been ready yet, and {nodes}"),

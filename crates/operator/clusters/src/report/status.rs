@@ -243,6 +243,9 @@ impl ClusterReport {
             {
                 "Degraded".to_owned()
             }
+            Some(Phase::ControlPlaneReady | Phase::Provisioning) if self.revision.is_some() => {
+                "Changing".to_owned()
+            }
             Some(phase) => format!("{phase:?}"),
         }
     }

@@ -58,8 +58,14 @@ pub fn of_action(action: &Action) -> Option<Event> {
             "NodeUpdating",
             "Update",
             format!(
-                "updating Machine {} to {}",
-                configuration.spec.machine_ref.name, configuration.spec.reference
+                "updating Machine {} to {}{}",
+                configuration.spec.machine_ref.name,
+                configuration.spec.reference,
+                match RolloutAnnotations::of(configuration).is_repair() {
+                    true =>
+                        " as a repair, which need not wait for a drain, because it is not healthy",
+                    false => "",
+                }
             ),
         ),
         Action::CompleteUpdate(configuration) => {

@@ -115,7 +115,11 @@ impl Kubeconfigs {
 
 #[async_trait]
 impl Hosts for Kubeconfigs {
-    async fn run(&self, machine: &Machine, script: Script) -> Result<nico_ssh::Output, HostError> {
+    async fn run(
+        &self,
+        machine: &Machine,
+        script: Script<'_>,
+    ) -> Result<nico_ssh::Output, HostError> {
         let stdout = match script.0.contains("kubectl config view") {
             true => format!("/etc/rancher/k3s/k3s.yaml\n{}", self.text.lock().unwrap()),
             false => self.inspection.lock().unwrap()(&machine.name_any()),

@@ -13,6 +13,7 @@ certificate_files() {
       etcd/client etcd/peer-server-client etcd/server-client; do
       echo "/var/lib/rancher/$distribution/server/tls/$name.crt"
     done
+    echo "/var/lib/rancher/$distribution/server/tls/dynamic-cert.json"
     printf "/var/lib/rancher/$distribution/agent/%s-kubelet.crt\n" client serving
     ;;
   k0s)
@@ -34,13 +35,14 @@ read_certificates() {
     [ -s "$root$file" ] || continue
     case $file in
     *.conf) content=$(sed -n '/^ *client-certificate-data: */{s///p;q;}' "$root$file") ;;
+    *.json) content=$(sed -n 's/.*"tls\.crt": *"\([^"]*\)".*/\1/p' "$root$file") ;;
     *) content=$(sed -n '/-BEGIN CERTIFICATE-/,/-END CERTIFICATE-/{p;/-END/q;}' "$root$file" | base64 -w0) ;;
     esac
     echo "certificate: $content $file"
   done
 }
 
-# Follows hooks.sh too. k3s, RKE2 and k0s renew their certificates when they start.
+# Follows hooks.sh too. k3s, RKE2 and k0s renew certificates that expire soon when they start.
 renew_certificates() {
   detect_distribution
   [ "$distribution" = kubeadm ] && [ -e "$manifests/kube-apiserver.yaml" ] || return 0

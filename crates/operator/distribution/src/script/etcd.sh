@@ -49,6 +49,11 @@ locate_etcd() {
   esac
 }
 
+# Prints the size in bytes at which the member refuses writes.
+etcd_quota() {
+  value_of quota-backend-bytes "$etcd_settings" | grep -oE '^[1-9][0-9]{4,17}' || echo 2147483648
+}
+
 # Whether the host may have an etcd member that is not where its distribution keeps one.
 may_have_other_etcd() {
   has_custom_data_directory || has_unit etcd || has_sign_of_etcd

@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2015,SC2034,SC2086,SC2154
+# shellcheck shell=sh disable=SC2015,SC2034,SC2086,SC2119,SC2120,SC2154
 # Keeps a host out of its cluster during a restore, and keeps the data that the restore replaces.
 # Follows host.sh, hooks.sh, etcd.sh, restart.sh and snapshot.sh.
 #
@@ -33,7 +33,7 @@ set_stage() {
 # usage: enter ID DISTRIBUTION
 # The distribution is given, because an empty host is fenced before it has one.
 enter() {
-  id=$1 distribution=$2
+  id=$1 distribution=$2 entered=$(date +%s)
   make_work_directory
   mkdir -p "$state" || exit
   # The script of an operator that was killed may still be running.
@@ -130,9 +130,23 @@ use_token() {
   esac || fail "cannot replace the join token in ${file#"$root"}"
 }
 
+# usage: override UNIT COMMAND [SETTING...]
+# Gives a unit another command, in systemd's syntax. All its other settings stay.
+override() {
+  file=$drop_ins/$1.service.d/zz-nico-command.conf command=$2
+  shift 2
+  { mkdir -p "${file%/*}" && printf '%s\n' '[Service]' ExecStart= "ExecStart=$command" "$@" >"$file"; } || exit
+  systemctl daemon-reload || exit
+}
+
+remove_overrides() {
+  rm -f "$join_settings" "$drop_ins"/*.service.d/zz-nico-command.conf
+}
+
 stop_kubernetes() {
   : >"$fence" || exit
   rm -f "$permit"
+  remove_overrides
   for unit in $units; do
     mkdir -p "$drop_ins/$unit.service.d" || exit
     printf '[Unit]\nConditionPathExists=|!%s\nConditionPathExists=|%s\n' "$fence" "$permit" \
@@ -191,6 +205,20 @@ lift_fence() {
   systemctl daemon-reload
 }
 
+# Removes all traces of a restore that has ended on this host.
+leave() {
+  [ "$stage" = released ] || return 0
+  remove_overrides
+  rmdir "${join_settings%/*}" "$drop_ins"/*.service.d "$drop_ins" 2>/dev/null
+  systemctl daemon-reload && rm -rf "$state"
+}
+
+# usage: clean_up ID DISTRIBUTION
+clean_up() {
+  enter "$1" "$2"
+  leave
+}
+
 # usage: keep_data_of ID
 # The cluster has continued with the data of that restore, which ended while this host was unreachable.
 keep_data_of() {
@@ -205,7 +233,6 @@ stop_host() {
   [ "$stage_id" != "$id" ] || [ "$stage" = released ] || return 0
   put_back
   delete_replaced_data
-  rm -f "$join_settings"
   set_stage stopped
 }
 
@@ -219,6 +246,7 @@ resume_host() {
   esac
   [ ! -e "$fence" ] || { : >"$permit" && start_kubernetes; }
   lift_fence
+  leave
 }
 
 # usage: empty_host ID DISTRIBUTION
@@ -230,50 +258,7 @@ empty_host() {
   delete_replaced_data
 }
 
-# usage: release_host ID DISTRIBUTION SERVER TOKEN
-# Lets an emptied host join the cluster of SERVER. With kubeadm and k0s, it then waits for credentials.
-release_host() {
-  reenter "$1" "$2"
-  case $distribution in
-  k3s | rke2) has_unit "${units%% *}" && join_server "$3" "$4" && return ;;
-  *)
-    if [ "$stage" = emptied ] && has_units_of "$distribution" && [ "$(check_needs_join)" != yes ]; then
-      # Without a hook, nothing but `kubeadm join` by hand starts a control plane.
-      [ "$distribution" = kubeadm ] && ! has_hook needs-join ||
-        fail 'its system would initialize a new cluster; remove the machine from the cluster, and add it again'
-    fi
-    ;;
-  esac
-  lift_fence
-  start_kubernetes
-}
-
-# The server that the host's system names may be lost, and the init node names none.
-join_server() {
-  port=6443
-  [ "$distribution" = k3s ] || port=9345
-  mkdir -p "${join_settings%/*}"
-  printf 'server: "https://%s:%s"\n' "$(url_host "$1")" "$port" >"$join_settings" || exit
-  [ "$distribution" != k3s ] || echo 'cluster-init: false' >>"$join_settings"
-  use_token "$2"
-  lift_fence
-  start_kubernetes
-  # etcd takes one new member at a time. A join that takes longer continues by itself.
-  (wait_for 180 '' is_api_ready) 2>/dev/null && rm -f "$join_settings"
-  return 0
-}
-
 is_api_ready() {
   error=$(check_api_server)
   [ "$error" = ready ] || { error=${error#not-ready } && false; }
-}
-
-# usage: restart_worker ID DISTRIBUTION TOKEN
-# After a restore, a worker's watches wait for revisions that etcd has not reached again.
-restart_worker() {
-  enter "$1" "$2"
-  use_token "$3"
-  rm -f "$state/old-token"
-  [ "$distribution" != kubeadm ] || units=kubelet
-  start_kubernetes restart
 }

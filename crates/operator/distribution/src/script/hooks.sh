@@ -47,11 +47,11 @@ fail_with_output() {
   fail "$error"
 }
 
-# usage: summary NAME [LENGTH]
+# usage: summary NAME
 # Prints $error and the last line of the error output, on one line.
 summary() {
   last=$(grep -a . "$work/$1.err" | sed -n '$p' | sed 's/[^[:print:]]//g')
-  printf "%s%.${2:-200}s\n" "$error" "${last:+: $last}"
+  printf '%s%.200s\n' "$error" "${last:+: $last}"
 }
 
 # usage: delegate NAME SECONDS [ARGUMENT...]

@@ -9,6 +9,7 @@
 #   holds-virtual-ip: yes | no        only if the host runs the unit virtual-ip
 #   service: unknown | running | stopped
 #   etcd: unknown | no-data | down CAUSE | running STATUS [MEMBER-LIST]
+#   etcd-quota: BYTES    only for a running member
 #   needs-join: yes | no | unknown CAUSE
 #   no-node: yes | no
 #   hooks: yes | no
@@ -121,6 +122,7 @@ check_etcd() {
     # A learner refuses to list the members.
     wait "$member_list" || : >"$work/members.body"
     echo "running $(base64 -w0 "$work/status.body") $(base64 -w0 "$work/members.body")"
+    echo "etcd-quota: $(etcd_quota)"
     return
   fi
   wait

@@ -28,6 +28,7 @@ const ETCD: &str = include_str!("etcd.sh");
 const INSPECT: &str = include_str!("inspect.sh");
 const JOIN: &str = include_str!("join.sh");
 const KUBECONFIG: &str = include_str!("kubeconfig.sh");
+const MAINTENANCE: &str = include_str!("maintenance.sh");
 const MEMBERSHIP: &str = include_str!("membership.sh");
 const RESTART: &str = include_str!("restart.sh");
 const ROLE: &str = include_str!("role.sh");
@@ -80,6 +81,11 @@ pub fn remove_etcd_member(member: MemberId) -> String {
     let bytes: Vec<String> = varint.iter().map(u8::to_string).collect();
     let call = format!("remove_member {member} '{}'", bytes.join(" "));
     assemble(&[HOOKS, ETCD, MEMBERSHIP], &call)
+}
+
+/// Compacts etcd, defragments the host's own member, and disarms the alarm `NOSPACE`, within 10 minutes.
+pub fn defragment_etcd() -> String {
+    assemble(&[ETCD, MAINTENANCE], "defragment")
 }
 
 /// Removes the host's own etcd member. Succeeds only if the host is certainly no member afterwards,

@@ -1,10 +1,11 @@
 # shellcheck shell=sh disable=SC2154
-# Removes what a restored cluster remembers of a host that has changed since. Follows inspect.sh and fence.sh.
+# Reads and corrects what a restored cluster remembers of a host. Follows inspect.sh and fence.sh.
 
-# usage: call_api METHOD PATH
+# usage: call_api METHOD PATH [PATCH]
 # Sets $status to that of the response.
 call_api() {
   status=$(request api 10 --request "$1" --write-out '%{http_code}' --connect-to "$connect_to" \
+    ${3:+--header content-type:application/strategic-merge-patch+json --data-binary "$3"} \
     --cacert "$(credential certificate-authority)" --cert "$(credential client-certificate)" \
     --key "$(credential client-key)" "${api_url%/}/api/v1/$2") || fail "cannot $1 $2: $(curl_error api)"
   case $status in
@@ -18,16 +19,41 @@ is_gone() {
   [ "$status" = 404 ]
 }
 
-# usage: forget_node NAME node|password
-forget_node() {
+open_api() {
   make_work_directory
   detect_distribution
   load_settings
   locate_api_server >/dev/null || fail 'NICO cannot find its API server'
+}
+
+# usage: read_ranges NAME
+# Output: restore-ranges: none | [RANGE...]
+read_ranges() {
+  open_api
+  ranges=none
+  is_gone "nodes/$1" || ranges=$(tr -d ' \n' <"$work/api.body" | sed -n 's/.*"podCIDRs":\[\([^]]*\)\].*/\1/p' | tr '",' '  ')
+  echo "restore-ranges: $ranges"
+}
+
+# usage: forget_password NAME
+forget_password() {
+  open_api
   case $distribution in
   k3s | rke2) call_api DELETE "namespaces/kube-system/secrets/$1.node-password.$distribution" ;;
   esac
-  [ "$2" = node ] || return 0
+}
+
+# usage: hand_over_node NAME
+# kubeadm refuses to join while the Node is Ready, and NICO replaces a Node that has another machine ID than its host.
+hand_over_node() {
+  forget_password "$1"
+  ready='{"type":"Ready","status":"Unknown","reason":"Restored","message":"the host joins the restored cluster"}'
+  call_api PATCH "nodes/$1/status" '{"status":{"nodeInfo":{"machineID":""},"conditions":['"$ready"']}}'
+}
+
+# usage: forget_node NAME
+forget_node() {
+  forget_password "$1"
   call_api DELETE "nodes/$1"
   # k3s removes the Node's etcd member first, and must not mistake a new one for it.
   wait_for 60 "the Node $1 still exists" is_gone "nodes/$1"

@@ -23,6 +23,11 @@ stop_static_pods() {
       fi
     done
   done
+  end_after_grace_period
+}
+
+# Waits for the processes $pids, and kills those that remain.
+end_after_grace_period() {
   # By default, the grace period of a Pod.
   deadline=$(($(date +%s) + ${grace_period:-30}))
   for pid in $pids; do

@@ -1,13 +1,17 @@
 //! The scripts of a backup and a restore. Those of a restore also need systemd, `flock` and `tar`, and can be
 //! repeated after an interruption at any point.
 
-use super::{CONTROL_PLANE, ETCD, HOOKS, INSPECT, RESTART, assemble, quote};
+use super::{CONTROL_PLANE, ETCD, HOOKS, INSPECT, MAINTENANCE, RESTART, assemble, quote};
 use crate::Distribution;
 
 const FENCE: &str = include_str!("fence.sh");
 const NODES: &str = include_str!("nodes.sh");
+const PODS: &str = include_str!("pods.sh");
+const REJOIN: &str = include_str!("rejoin.sh");
 const RESTORE: &str = include_str!("restore.sh");
 const SNAPSHOT: &str = include_str!("snapshot.sh");
+const STARTUP: &str = include_str!("startup.sh");
+const SURVEY: &str = include_str!("survey.sh");
 
 /// The same directory as in `fence.sh`.
 const STATE: &str = "/var/lib/kubelet/nico-restore";
@@ -34,12 +38,28 @@ pub fn rotate_token() -> String {
 
 /// Deletes the Node and the node password of a machine, through the host's own API server.
 pub fn forget_node(name: &str) -> String {
-    call("forget_node", &[name, "node"])
+    call("forget_node", &[name])
 }
 
 /// Like [`forget_node`], but keeps the Node.
 pub fn forget_node_password(name: &str) -> String {
-    call("forget_node", &[name, "password"])
+    call("forget_password", &[name])
+}
+
+/// Lets an emptied host take its Node over, with its labels, taints and Pod ranges.
+pub fn hand_over_node(name: &str) -> String {
+    call("hand_over_node", &[name])
+}
+
+/// Prints `restore-ranges: ` and the Pod ranges of a Node, for [`Scripts::align_pods`].
+pub fn read_ranges(name: &str) -> String {
+    call("read_ranges", &[name])
+}
+
+/// Prints `etcd-hash: HASH COMPACTED REVISION` for the host's member. `revision` is that of another member's output,
+/// or empty for the current one.
+pub fn hash_keys(revision: &str) -> String {
+    call("hash_keys", &[revision])
 }
 
 /// The scripts of one restore.
@@ -103,9 +123,22 @@ impl Scripts<'_> {
         self.call("release_host", &[server, token])
     }
 
-    /// Restarts Kubernetes on a worker. The script contains the token.
-    pub fn restart_worker(self, token: &str) -> String {
-        self.call("restart_worker", &[token])
+    /// Restarts Kubernetes on a worker, with `server` if its own is gone. The script contains the token.
+    pub fn restart_worker(self, server: &str, token: &str) -> String {
+        self.call("restart_worker", &[server, token])
+    }
+
+    /// Rebuilds the host's Pod network unless it uses these `ranges`, and restarts all containers if asked.
+    pub fn align_pods(self, ranges: &str, restarts: bool) -> String {
+        self.call(
+            "align_host",
+            &[ranges, if restarts { "restart" } else { "keep" }],
+        )
+    }
+
+    /// Removes all traces of the restore from a host on which it has ended.
+    pub fn clean_up(self) -> String {
+        self.call("clean_up", &[])
     }
 
     fn call(self, function: &str, arguments: &[&str]) -> String {
@@ -124,7 +157,12 @@ fn call(function: &str, arguments: &[&str]) -> String {
         INSPECT,
         RESTART,
         SNAPSHOT,
+        MAINTENANCE,
         FENCE,
+        SURVEY,
+        STARTUP,
+        PODS,
+        REJOIN,
         RESTORE,
         NODES,
     ];

@@ -1,53 +1,10 @@
 # shellcheck shell=sh disable=SC2034,SC2154,SC2086
-# Makes a stopped host the only member of etcd, with the data of a backup or with its own. Follows fence.sh.
-
-# Prints the reason why the host cannot get the data of a backup, or nothing.
-restore_problem() {
-  case $distribution in
-  k3s | rke2)
-    server_command >/dev/null || echo "the unit ${units%% *} does not run \`$distribution server\` directly"
-    ;;
-  kubeadm)
-    command -v etcdctl >/dev/null ||
-      echo "etcdctl is not installed; add pkgs.etcd to environment.systemPackages on the control planes"
-    has_hook init || [ -e "$manifests/etcd.yaml" ] || [ -e "$(aside "$manifests/etcd.yaml")" ] ||
-      echo "it has no static Pod for etcd, and its system has no ${hooks#"$root"}/init"
-    ;;
-  esac
-  ! has_custom_data_directory || echo "$distribution does not use its default data directory"
-}
-
-# Output: that of `inspect`, and
-#   restore-stage: ID STAGE
-#   restore-stopped: yes | no
-#   restore-backup: ID        if the host has received a backup
-#   restore-system: yes | no  whether the host has the units of a distribution
-#   restore-ca: SHA256
-#   restore-version: VERSION
-#   restore-problem: found CAUSE
-survey() {
-  inspect
-  read_stage
-  locate_secrets
-  echo "restore-stage: $stage_id $stage"
-  printf 'restore-stopped: ' && yes_if is_fenced
-  for directory in "$state"/backup-*; do
-    [ ! -d "$directory" ] || echo "restore-backup: ${directory##*/backup-}"
-  done
-  printf 'restore-system: ' && yes_if has_units_of "$distribution"
-  [ ! -s "$ca" ] || echo "restore-ca: $(sha256sum <"$ca")"
-  installed_version | sed 's/^/restore-version: /'
-  restore_problem | sed -n '1s/^/restore-problem: found /p'
-}
-
-is_fenced() {
-  [ -e "$fence" ] && [ ! -e "$permit" ]
-}
+# Makes a stopped host the only member of etcd, with the data of a backup or with its own. Follows startup.sh.
 
 # usage: run_step SECONDS DESCRIPTION COMMAND...
 # A process that the command leaves behind must not inherit the lock.
 run_step() {
-  run_limited step "$@" 9>&- || fail "$(summary step 1000)"
+  run_limited step "$@" 9>&- || fail_with_log "$error" "$work/step.err"
 }
 
 # usage: copy_back PATTERN
@@ -59,20 +16,15 @@ copy_back() {
 }
 
 # usage: cluster_reset ARGUMENT...
-# Runs the server as its unit does, because the member's name and address come from those flags.
+# The server's own unit runs the reset, because the member's name and address come from its flags.
 cluster_reset() {
-  unit=${units%% *}
-  {
-    echo 'set -a'
-    systemctl show --property=Environment --value "$unit" | sed 's/^./export &/'
-    for file in $(values_of EnvironmentFile "$(unit_text "$unit")"); do
-      [ ! -f "$root${file#-}" ] || echo ". $root${file#-}"
-    done
-    printf 'exec %s "$@"\n' "$(server_command)"
-  } >"$work/server"
   rm -f "$base/db/reset-flag"
   # A reset is refused while the settings name a server.
-  run_step 900 "$distribution server --cluster-reset" sh "$work/server" --cluster-reset --server= "$@"
+  override "${units%% *}" "$(server_command) --cluster-reset --server= $*" \
+    Type=oneshot Restart=no ExecStartPost= TimeoutStartSec=900
+  : >"$permit"
+  systemctl reset-failed "${units%% *}" 2>/dev/null
+  systemctl start --quiet "${units%% *}" 2>/dev/null || fail_with_journal "$distribution server --cluster-reset has failed"
   # RKE2 leaves its static Pods running.
   stop_kubernetes
 }
@@ -88,11 +40,16 @@ recover_kubeadm() {
   sed 's/^\( *\)- --data-dir=.*/&\n\1- --force-new-cluster/' "$original" >"$manifests/etcd.yaml"
   grep -q -e --force-new-cluster "$manifests/etcd.yaml" || fail 'the manifest of etcd has no flag --data-dir'
   : >"$permit"
+  systemctl reset-failed kubelet
   systemctl start kubelet || exit
-  wait_for 180 'etcd has not started alone' has_leader
+  wait_for 180 'etcd has not started alone' is_started has_leader
   stop_kubernetes
-  rm "$manifests/etcd.yaml"
+  rm -f "$manifests/etcd.yaml" "$work"/*.logs
   copy_back '^$'
+}
+
+is_leader_or_gone() {
+  has_leader || has_ended "$etcd"
 }
 
 # k0s has no command for this.
@@ -104,10 +61,10 @@ recover_k0s() {
     --peer-client-cert-auth --peer-trusted-ca-file="$peer_ca" --peer-cert-file="$peer_certificate" \
     --peer-key-file="$peer_key" >"$work/etcd.log" 2>&1 9>&- &
   etcd=$!
-  (wait_for 120 'etcd has not started alone' has_leader)
+  (wait_for 120 '' is_leader_or_gone && has_leader) 2>/dev/null
   started=$?
-  kill "$etcd" && wait "$etcd"
-  [ "$started" = 0 ] || fail "$(sed -n '$p' "$work/etcd.log")"
+  kill "$etcd" 2>/dev/null && wait "$etcd"
+  [ "$started" = 0 ] || fail_with_log 'etcd has not started alone' "$work/etcd.log"
 }
 
 restore_kubeadm() {
@@ -118,10 +75,14 @@ restore_kubeadm() {
       fail "the backup has another CA, and the host's system has no ${hooks#"$root"}/init"
     copy_back '/member$'
   fi
-  tool=$(command -v etcdutl || echo etcdctl)
+  tool=$(snapshot_tool)
   set --
-  # Controllers trust their caches unless the revision moves past all that they have seen.
-  ! "$tool" snapshot restore --help | grep -q -e --bump-revision || set -- --bump-revision=1000000000 --mark-compacted
+  if can_raise_revision; then
+    # A fixed raise would repeat the revisions of an earlier restore. No etcd writes 100,000 times in a second.
+    run_step 600 "${tool##*/} snapshot status" "$tool" snapshot status --write-out=json "$backup/snapshot.db"
+    raise=$(($(date +%s) * 100000 - $(grep -oE '"revision":[0-9]+' "$work/step.out" | cut -d: -f2)))
+    set -- --bump-revision=$((raise > 1000000000 ? raise : 1000000000)) --mark-compacted
+  fi
   rm -rf "$etcd_data/.restored"
   run_step 1800 "${tool##*/} snapshot restore" "$tool" snapshot restore "$backup/snapshot.db" "$@" \
     --data-dir="$etcd_data/.restored" --initial-cluster-token="$id"
@@ -166,6 +127,7 @@ start_alone() {
     recover-k3s | recover-rke2) copy_back '^$' && cluster_reset ;;
     *) "$3_$distribution" ;;
     esac
+    [ "$3" = recover ] || can_raise_revision || stop_containers all
     set_stage ready
     ;;
   ready) ;;
@@ -175,10 +137,11 @@ start_alone() {
   # A reboot has removed a token that was mounted.
   [ ! -e "$backup/files/token" ] || use_token "$(cat "$backup/files/token")"
   if [ "$3-$distribution" = restore-kubeadm ] && has_hook init; then
-    run_hook init 600 9>&- || fail_with_output init
+    systemctl reset-failed kubelet
+    run_init_hook
   fi
   start_kubernetes
-  wait_for 300 'its API server is not ready' is_api_ready
+  wait_for_api
   [ "$3-$distribution" != restore-kubeadm ] || publish_peer_url
 }
 
@@ -188,6 +151,6 @@ complete_restore() {
   [ "$stage" = ready ] || [ "$stage" = released ] || fail 'the host does not have the new data'
   : >"$permit"
   start_kubernetes
-  wait_for 300 'its API server is not ready' is_api_ready
+  wait_for_api
   lift_fence
 }

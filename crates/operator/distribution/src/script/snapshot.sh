@@ -23,9 +23,15 @@ locate_secrets() {
   done
 }
 
+# usage: command_of UNIT
+# The text is in systemd's syntax, and must not reach a shell.
+command_of() {
+  unit_text "$1" | sed -n 's/^ExecStart=//p' | sed -n '$p'
+}
+
 # Prints the command with which the unit starts a server of k3s or RKE2, unless a script does that.
 server_command() {
-  unit_text "${units%% *}" | sed -n 's/^ExecStart=//p' | sed -n '$p' | grep -E '^"?[^ ]*(k3s|rke2)"? +"?server'
+  command_of "${units%% *}" | grep -E '^"?[^ ]*(k3s|rke2)"? +"?server'
 }
 
 # Prints the version of Kubernetes in the host's system, or nothing.
@@ -42,6 +48,7 @@ installed_version() {
 # Output:
 #   backup-distribution: NAME | none
 #   backup-version: VERSION
+#   backup-alarm: TYPE          for each active alarm
 #   backup-file: PATH BASE64    for each secret
 #   backup-snapshot: follows
 # and then etcd's gRPC responses. Nothing is written to the host's disk.
@@ -57,6 +64,7 @@ read_backup() {
   locate_secrets
   [ "$distribution" = none ] || [ -s "$ca" ] || fail "it has no CA certificate in ${ca#"$root"}"
   printf 'backup-distribution: %s\nbackup-version: %s\n' "$distribution" "$(installed_version)"
+  ! call_etcd status 10 Maintenance/Status || grep -aoE 'alarm:(NOSPACE|CORRUPT)' "$work/status.body" | sed 's/^alarm:/backup-& /'
   for file in $secrets; do
     [ ! -f "$base/$file" ] || printf 'backup-file: %s %s\n' "$file" "$(base64 -w0 "$base/$file")"
   done

@@ -95,3 +95,19 @@ fn only_a_control_plane_node_of_kubeadm_needs_a_command_to_renew() {
         assert_eq!(called.as_deref(), runs.then_some("certs renew all\n"));
     }
 }
+
+#[test]
+fn the_certificate_of_the_port_6443_of_k3s_counts() {
+    let (host, file) = (
+        Host::with_unit(K3s),
+        "/var/lib/rancher/k3s/server/tls/dynamic-cert.json",
+    );
+    let [certificate, key] = <[_; 2]>::from(pem(2030)).map(|it| BASE64_STANDARD.encode(it));
+    host.write(
+        file,
+        &format!(r#"{{"data":{{"tls.crt":"{certificate}","tls.key":"{key}"}}}}"#),
+    );
+    let output = host.succeeds(&read_certificates());
+    assert_eq!(Certificate::first_to_expire(&output).unwrap().file, file);
+    assert!(!output.contains(&key));
+}

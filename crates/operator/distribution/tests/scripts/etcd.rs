@@ -4,7 +4,7 @@ use std::fs;
 
 use nico_distribution::Distribution::{K0s, K3s, Kubeadm, Rke2};
 use nico_distribution::LocalEtcd;
-use nico_distribution::script::{leave_etcd, remove_etcd_member};
+use nico_distribution::script::{defragment_etcd, leave_etcd, remove_etcd_member};
 use nico_etcd::{EtcdStatus, Health, MemberId};
 
 use crate::cluster::{Cluster, eventually};
@@ -38,6 +38,16 @@ fn members_alarms_and_a_lost_quorum_are_reported() {
         assert_eq!(member.name, format!("cp-{index}"));
         assert_eq!(member.peer_urls, [cluster.members[index].peer_url.clone()]);
         assert_eq!((member.is_learner, found), (false, &health));
+    }
+
+    let space = reports[0].space;
+    assert!(
+        0 < space.in_use && space.in_use <= space.size && space.quota == 2 << 30,
+        "{space:?}"
+    );
+    for member in &cluster.members {
+        member.host.succeeds(&defragment_etcd());
+        assert_eq!(member.report_of(3).alarms, []);
     }
 
     cluster.members[1].stop();

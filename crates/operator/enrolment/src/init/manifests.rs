@@ -27,6 +27,8 @@ const SAFE_DEFAULTS: &str =
   secretDelivery: Host
   # NICO's private SSH key stays in the management cluster.
   deliverSshKey: false
+  # etcd is defragmented when that frees enough space.
+  defragmentEtcd: true
   # etcd is backed up on this schedule, before each Kubernetes upgrade, and before the cluster is deleted.
   # Until you add `s3`, the backups are lost with the disk of the NICO server.
   backup:

@@ -77,7 +77,7 @@ fn a_closed_gate_names_the_first_object_and_counts_the_others() {
         ),
         (
             vec![json!({})],
-            "the expression fails for CephCluster a/b: no such key: status",
+            "the expression fails for CephCluster a/b: no such key: status; give a field that may be absent a default, as in `.?status.orValue(0)`",
         ),
     ] {
         assert_eq!(result("rook", &objects).unwrap_err(), expected);

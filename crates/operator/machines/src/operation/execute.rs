@@ -184,6 +184,14 @@ async fn run(
                 restart_once(&uid, observed.operation.spec.renew_certificates),
             )
         }
+        Command::DefragmentEtcd => {
+            let task = Task {
+                description: "defragment the etcd member",
+                label: "DefragmentEtcd",
+                timeout: RESTART_TIMEOUT,
+            };
+            (task, script::defragment_etcd())
+        }
         Command::RemoveEtcdMember(member) => {
             let task = Task {
                 description: "remove the etcd member",

@@ -98,6 +98,8 @@ pub(super) enum Command {
     RestartKubernetes,
     /// Removes the etcd member if it still exists.
     RemoveEtcdMember(MemberId),
+    /// Defragments the etcd member.
+    DefragmentEtcd,
     /// Joins with new credentials from the Machine `through`, if the host still waits for them.
     Join { through: String, role: JoinRole },
 }
@@ -262,6 +264,7 @@ pub(super) fn status_after(
         (Command::RemoveEtcdMember(member), Ok(())) => {
             succeeded(&format!("The etcd member {member} has been removed"))
         }
+        (Command::DefragmentEtcd, Ok(())) => succeeded("The etcd member has been defragmented"),
         (Command::Join { .. }, Ok(())) => succeeded("The host has joined the cluster"),
         // A host that is already shutting down refuses another reboot.
         (Command::Reboot { .. }, Err(CommandError::Failed(cause)))
@@ -291,6 +294,7 @@ fn command(operation: &MachineOperation, host: &Host) -> Result<Command, &'stati
             let fault = "spec.etcdMember is not the hexadecimal ID of a member";
             Command::RemoveEtcdMember(member.ok_or(fault)?)
         }
+        OperationType::DefragmentEtcd => Command::DefragmentEtcd,
         OperationType::Join => {
             let join = spec.join.as_ref().ok_or("spec.join is missing")?;
             Command::Join {
@@ -306,6 +310,7 @@ fn describe(command: &Command) -> String {
         Command::Reboot { .. } => "Rebooting the host".to_owned(),
         Command::RestartKubernetes => "Restarting Kubernetes".to_owned(),
         Command::RemoveEtcdMember(member) => format!("Removing the etcd member {member}"),
+        Command::DefragmentEtcd => "Defragmenting the etcd member".to_owned(),
         Command::Join { through, .. } => format!("Joining the cluster through {through}"),
     }
 }

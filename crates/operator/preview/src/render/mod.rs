@@ -193,6 +193,7 @@ fn step_actions(cluster: &ClusterPreview, step: &Step) -> String {
     let main = match step.change {
         Change::Join => "join",
         Change::Remove => "remove",
+        Change::Defragment => "defragment",
         Change::Update | Change::Reboot => "activate",
     };
     let actions = [

@@ -28,7 +28,7 @@
         builder = "/bin/sh";
         args = [
           "-c"
-          "/bin/mkdir -p $out/bin && for name in kubeadm kubectl kubelet; do /bin/ln -s /opt/kubernetes/${settings.version}/$name $out/bin; done && /bin/ln -s /opt/kubernetes/bin/etcdctl $out/bin"
+          "/bin/mkdir -p $out/bin && for name in kubeadm kubectl kubelet; do /bin/ln -s /opt/kubernetes/${settings.version}/$name $out/bin; done && /bin/ln -s /opt/kubernetes/bin/etcdctl /opt/kubernetes/bin/etcdutl $out/bin"
         ];
       };
 

@@ -1,4 +1,4 @@
-# The system of one node: containerd, the kubelet, keepalived, and the units that run kubeadm.
+# The system of one node: containerd, the kubelet, the Pod network, keepalived, and the units that run kubeadm.
 {
   cluster,
   kubernetes,
@@ -7,10 +7,15 @@
   settings,
 }:
 let
-  # Each node has the Pod network 10.244.N.0/24, where N is the last number of its address.
-  address = builtins.match "(.*)[.]([0-9]+)" node.ip;
-  hostNetwork = builtins.elemAt address 0;
-  podNetwork = "10.244.${builtins.elemAt address 1}.0/24";
+  plugins = derivation {
+    name = "cni-plugins";
+    system = import ./platform.nix;
+    builder = "/bin/sh";
+    args = [
+      "-c"
+      "/usr/bin/install -D ${./flannel-plugin.sh} $out/flannel && for name in bridge host-local loopback; do /bin/ln -s /opt/cni/bin/$name $out; done"
+    ];
+  };
 
   path = "/opt/kubernetes/bin:/usr/sbin:/usr/bin:/sbin:/bin";
   unit = text: {
@@ -50,7 +55,7 @@ let
     # Lowering the OOM score needs CAP_SYS_RESOURCE, and AppArmor profiles belong to the whole machine.
     restrict_oom_score_adj = true
     disable_apparmor = true
-    cni.bin_dir = "/opt/cni/bin"
+    cni.bin_dir = "${plugins}"
 
     [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
     runtime_type = "io.containerd.runc.v2"
@@ -129,6 +134,16 @@ in
 
     "kubelet.service" = unit kubelet;
 
+    "flannel.service" = unit ''
+      [Unit]
+      Description=Pod network
+
+      [Service]
+      Environment=PATH=${kubernetes}/bin:${path} NODE_NAME=${node.name} NODE_IP=${node.ip}
+      ExecStart=/bin/sh ${./flannel.sh}
+      Restart=always
+    '';
+
     # The activation waits for this unit and fails with it.
     "kubeadm.service" = unit ''
       [Unit]
@@ -154,16 +169,9 @@ in
     '';
   };
 
-  # Routes to all possible nodes, so that no system changes when a machine joins or leaves.
   activation = ''
     [ -e /var/run ] || ln -s ../run /var/run
-    {
-      echo "route replace 10.96.0.0/12 dev eth0"
-      for number in $(seq 3 254); do
-        [ "${hostNetwork}.$number" = ${node.ip} ] ||
-          echo "route replace 10.244.$number.0/24 via ${hostNetwork}.$number"
-      done
-    } | ip -batch -
+    ip route replace 10.96.0.0/12 dev eth0
   '';
 
   etc = configuration.etc // {
@@ -174,16 +182,7 @@ in
     "cni/net.d/10-sandbox.conflist" = builtins.toJSON {
       cniVersion = "1.0.0";
       name = "sandbox";
-      plugins = [
-        {
-          type = "ptp";
-          ipam = {
-            type = "host-local";
-            subnet = podNetwork;
-            routes = [ { dst = "0.0.0.0/0"; } ];
-          };
-        }
-      ];
+      plugins = [ { type = "flannel"; } ];
     };
 
     "containerd/config.toml" = containerd;

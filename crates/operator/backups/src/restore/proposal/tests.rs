@@ -3,6 +3,7 @@ use nico_distribution::Inspection;
 use nico_etcd::{Member, MemberId, Report};
 
 use super::*;
+use crate::restore::description::describe;
 
 /// Hosts `a`, `b`, … with one word each: a Raft index, or a state.
 fn hosts(words: &str) -> Vec<Host> {
@@ -34,6 +35,7 @@ fn hosts(words: &str) -> Vec<Host> {
             part: Part::Returning,
             is_stale: true,
             keeps: None,
+            restarts_pods: false,
         };
         Host {
             name: name.to_string(),
@@ -133,5 +135,72 @@ fn a_restore_chooses_a_host_that_can_open_the_backup() {
             outcome == expected || expected.len() > 1 && outcome.starts_with(expected),
             "{words}: {outcome}"
         );
+    }
+}
+
+fn backup_of(distribution: Distribution) -> Manifest {
+    Manifest {
+        distribution: Some(distribution.to_string()),
+        incarnation: Some("aaaa".to_owned()),
+        snapshot_bytes: 100_000_000,
+        ..Manifest::default()
+    }
+}
+
+#[test]
+fn what_would_fail_later_is_refused_beforehand() {
+    type Change = fn(&mut Survey);
+    let cases: [(Change, &str, &str); 5] = [
+        (|it| it.free_bytes = Some(500_000_000), "Ok", "Ok"),
+        (|it| it.free_bytes = Some(400_000_000), "disk space", "Ok"),
+        (
+            |it| (it.free_bytes, it.data_bytes) = (Some(1 << 30), 1 << 30),
+            "Ok",
+            "disk space",
+        ),
+        (
+            |it| (it.keeps_ca, it.ca) = (true, Some("bbbb".into())),
+            "another CA",
+            "Ok",
+        ),
+        (
+            |it| it.recovery_problem = Some("no flock".into()),
+            "Ok",
+            "a: no flock",
+        ),
+    ];
+    for (change, restore, recovery) in cases {
+        let mut hosts = hosts("7");
+        change(hosts[0].survey.as_mut().unwrap());
+        let results = [
+            target(&hosts, None, &backup_of(Distribution::K3s)),
+            survivor(&hosts, None, true),
+        ];
+        let results = results.map(|it| format!("{it:?}"));
+        assert!(
+            results[0].contains(restore) && results[1].contains(recovery),
+            "{results:?}"
+        );
+    }
+}
+
+#[test]
+fn the_plan_says_what_happens_to_workers_and_pods() {
+    use Distribution::{K3s, Kubeadm, Rke2};
+    for (distribution, ca, expected) in [
+        (Kubeadm, "aaaa11", ["workers restart", "keep running"]),
+        (Kubeadm, "bbbb11", ["they are emptied", "first, as undo"]),
+        (K3s, "bbbb11", ["workers restart", "All containers restart"]),
+        (Rke2, "aaaa11", ["are killed", "All containers restart"]),
+    ] {
+        let (mut hosts, backup) = (hosts("quorum"), backup_of(distribution));
+        let survey = hosts[0].survey.as_mut().unwrap();
+        (survey.ca, survey.raises_revision) = (Some(ca.to_owned()), distribution == Kubeadm);
+        let choice = Choice {
+            machine: "a".to_owned(),
+            distribution,
+        };
+        let plan = describe(&hosts, &choice, Some(("b", &backup)), Some("undo")).join("\n");
+        assert!(expected.iter().all(|it| plan.contains(it)), "{plan}");
     }
 }

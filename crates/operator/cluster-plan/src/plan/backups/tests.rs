@@ -123,6 +123,7 @@ fn the_inspection_of_a_host_with_stale_data_counts_for_nothing() {
         .inspections
         .insert(name("cp-01"), Ok(Default::default()));
     let mark = Mark {
+        restarts_pods: false,
         restore: "1".to_owned(),
         distribution: "k3s".to_owned(),
         part: Part::Returning,

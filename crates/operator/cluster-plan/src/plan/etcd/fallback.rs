@@ -31,6 +31,7 @@ pub(super) fn from_last_status(inventory: &Inventory<'_>) -> Option<Membership> 
         return None;
     }
     let peer = |member: &EtcdMemberStatus| Peer {
+        space: None,
         id: member.id.parse().ok(),
         name: member.name.clone(),
         machine: member.machine.as_deref().and_then(|it| it.parse().ok()),

@@ -8,6 +8,7 @@ use nico_etcd::{EtcdStatus, Health, Member, MemberId, Report};
 
 use crate::observed::{Node, Workload};
 
+use crate::plan::defragmentation;
 use crate::plan::inventory::{Inventory, MachineView};
 use crate::plan::readiness::has_run;
 
@@ -79,7 +80,11 @@ pub(super) fn own_reports<'a>(inventory: &Inventory<'a>) -> Vec<&'a Report> {
 pub(super) fn observed(inventory: &Inventory<'_>, status: &EtcdStatus) -> Membership {
     let peer = |(member, health): &(Member, Health)| {
         let machine = machine_of(inventory, status, member);
+        let view = machine.map(|it| inventory.get(it));
+        let mut operations = view.iter().flat_map(|it| &it.operations);
+        let is_blocked = operations.any(|it| defragmentation::is_open(it) && it.is_approved());
         let problem = match health {
+            Health::Healthy if is_blocked => Some("is being defragmented".to_owned()),
             Health::Healthy => None,
             Health::NoAnswer => explain_no_response(inventory, machine, member),
             other => Some(other.to_string()),
@@ -91,6 +96,10 @@ pub(super) fn observed(inventory: &Inventory<'_>, status: &EtcdStatus) -> Member
                 (name, _) => name.to_owned(),
             },
             machine: machine.cloned(),
+            space: view
+                .and_then(report_of)
+                .map(|it| it.space)
+                .filter(|it| it.quota > 0),
             is_learner: member.is_learner,
             is_leader: status.leader == Some(member.id),
             is_presumed: *health == Health::NoAnswer,

@@ -214,6 +214,7 @@ impl fmt::Display for Blocked {
             (Change::Reboot, _, false) => write!(out, "{machine} cannot be restarted yet"),
             (Change::Remove, _, true) => write!(out, "removing {machine}"),
             (Change::Remove, _, false) => write!(out, "{machine} cannot leave yet"),
+            (Change::Defragment, ..) => write!(out, "{machine} cannot be defragmented yet"),
             (Change::Join, ..) => write!(out, "{machine} cannot join yet"),
         }?;
         write!(out, ": {blocker}")
@@ -230,6 +231,7 @@ fn completion(change: Change) -> &'static str {
         Change::Reboot => "finish restarting",
         Change::Remove => "leave",
         Change::Join => "join",
+        Change::Defragment => "be defragmented",
     }
 }
 

@@ -8,14 +8,14 @@ use nico_api::labels::PERMIT_EXPIRES;
 use crate::plan::baseline;
 use crate::plan::certificates::Urgency;
 use crate::plan::disruptive_operation::Operation;
-use crate::plan::etcd::Peer;
+use crate::plan::etcd::{Membership, Peer};
 use crate::plan::readiness::MachineState;
 use crate::plan::restart::Need;
 
 use super::blocker::{Blocker, after, names};
 use super::cluster::{ClusterState, RolloutNode};
 use super::input::RolloutInput;
-use super::{blame, gates, join_rules, outage, removal_rules, restart_rules};
+use super::{blame, defragmenting, gates, join_rules, outage, removal_rules, restart_rules};
 
 /// Proof that a disruption has passed the check. It expires, because the cluster's health may change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,6 +72,8 @@ pub(super) enum Disruption<'a> {
     DeleteNode(&'a MachineState),
     /// An etcd member that was left behind is removed.
     RemoveMember(&'a Peer),
+    /// The machine's etcd member is defragmented.
+    Defragment(&'a MachineState),
 }
 
 impl<'a> Disruption<'a> {
@@ -101,6 +103,7 @@ impl<'a> Disruption<'a> {
             | Self::RollBack(_)
             | Self::ResumeRestart(_)
             | Self::DeleteNode(_)
+            | Self::Defragment(_)
             | Self::RemoveMember(_) => None,
         };
         machine.filter(|it| it.facts.is_serving())
@@ -220,7 +223,19 @@ pub(super) fn check(
         }
         Disruption::Remove(machine) => blockers.extend(removal_rules::machine(cluster, machine)),
         Disruption::DeleteNode(machine) => blockers.extend(removal_rules::node(cluster, machine)),
+        Disruption::Defragment(machine) => {
+            blockers.extend(defragmenting::blockers(cluster, machine));
+        }
         Disruption::RemoveMember(peer) => blockers.extend(removal_rules::member(cluster, peer)),
+    }
+    // Neither a drain nor a health check works without writes.
+    if blockers.is_empty() && disruption.begins(cluster).is_some() {
+        blockers.extend(
+            input
+                .etcd
+                .and_then(Membership::refusal)
+                .map(Blocker::EtcdMemberUnhealthy),
+        );
     }
     // These come last, so that the backup and the results of the gates are recent, and no Job runs in vain.
     if blockers.is_empty() {

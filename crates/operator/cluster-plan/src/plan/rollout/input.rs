@@ -44,7 +44,7 @@ pub struct RolloutInput<'a> {
     pub distribution: Option<Distribution>,
     /// The etcd members, if any are visible.
     pub etcd: Option<&'a Membership>,
-    /// The operations that the cluster has requested.
+    /// The operations that the cluster has requested, and all defragmentations that have not ended.
     pub requested: &'a [&'a MachineOperation],
     /// The machines that need a restart.
     pub restarts: &'a BTreeMap<MachineName, Need>,

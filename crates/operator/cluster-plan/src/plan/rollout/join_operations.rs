@@ -42,7 +42,9 @@ fn next(cluster: &ClusterState<'_>, machine: &MachineState) -> Result<MachineNam
     }
     let failure = (machine.join.failure.as_ref()).filter(|it| !it.may_retry(input.now));
     let backoff = failure.map(|it| Blocker::JoinFailed(it.number, it.message.clone()));
-    if let Some(blocker) = input.halt().or(backoff) {
+    // The user has approved these joins with the restore.
+    let halt = input.halt().filter(|_| !machine.awaits_rejoin());
+    if let Some(blocker) = halt.or(backoff) {
         return Err(blocker);
     }
     let joining = cluster.that(|it| it.is_beside(machine) && it.active == Some(Change::Join));
@@ -65,13 +67,15 @@ fn own_blocker(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blo
     }
     let own = cluster.node(machine)?;
     // The health check of an update waits for the join, so that update must not block it.
-    let is_checked = |change: &Change| *change == Change::Update && own.is_changing();
+    let is_checked = |change: &Change| {
+        *change == Change::Update && (own.is_changing() || machine.awaits_rejoin())
+    };
     if let Some(change) = own.active.filter(|it| !is_checked(it)) {
         return after(change, [machine]);
     }
     // A member that a failed attempt has added blocks all updates, so its join cannot wait for them.
     let resumes = machine.facts.is_member == Yes && machine.facts.has_data == Yes;
-    let skew = join_rules::version_skew(cluster).filter(|_| !resumes);
+    let skew = join_rules::version_skew(cluster).filter(|_| !resumes && !machine.awaits_rejoin());
     skew.or_else(|| join_rules::earlier_installation(cluster, machine))
 }
 
@@ -88,7 +92,14 @@ fn through(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Machine
         other.is_control_plane() && is_ready && is_member && is_usable
     };
     let mut candidates = cluster.that(|it| {
-        !it.is(machine) && it.active.is_none() && it.stage != Stage::Joining && serves(&it.machine)
+        // After a restore, the update of the only node that serves waits for the others.
+        let is_waiting = machine.awaits_rejoin()
+            && it.active == Some(Change::Update)
+            && !it.machine.is_applying();
+        !it.is(machine)
+            && (it.active.is_none() || is_waiting)
+            && it.stage != Stage::Joining
+            && serves(&it.machine)
     });
     if candidates.is_empty() {
         let is_kept =
@@ -111,7 +122,7 @@ pub(super) fn clean_up(planner: &mut Planner<'_>) {
             OperationPhase::Running => true,
             OperationPhase::Pending => machine.is_some_and(|it| it.host.is_available),
             OperationPhase::Succeeded | OperationPhase::Failed => machine
-                .filter(|it| it.awaits_join())
+                .filter(|it| it.awaits_join() || it.awaits_rejoin())
                 .and_then(|it| it.join.failure.as_ref())
                 .is_some_and(|failure| failure.operation == operation.name_any()),
         };

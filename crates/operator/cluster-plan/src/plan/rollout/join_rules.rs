@@ -74,7 +74,10 @@ pub(super) fn turn(cluster: &ClusterState<'_>, machine: &MachineState) -> Option
     };
     let mut others = cluster.nodes.iter().filter(|it| it.is_beside(machine));
     let staying = others.find_map(|node| {
-        let is_activating = node.is_changing() && !node.machine.awaits_join();
+        let is_activating = match machine.awaits_rejoin() {
+            true => node.machine.is_applying(),
+            false => node.is_changing() && !node.machine.awaits_join(),
+        };
         match node.active {
             Some(Change::Join | Change::Reboot | Change::Remove) => {
                 cluster.busy(|it| it.is(node.machine))
@@ -172,7 +175,10 @@ fn admission(cluster: &ClusterState<'_>, view: &View, machine: &MachineState) ->
 /// unreachable does not block the others.
 fn is_admitted(cluster: &ClusterState<'_>, machine: &MachineState) -> bool {
     let is_learner = (cluster.input.peer_of(machine)).is_some_and(|it| it.is_learner);
-    let is_joining = match (machine.configuration == Applied, machine.join.is_needed) {
+    let is_joining = match (
+        machine.configuration == Applied || machine.awaits_rejoin(),
+        machine.join.is_needed,
+    ) {
         (true, true) => machine.join.is_running,
         (true, false) => !machine.is_registered() || is_learner,
         (false, _) => machine.is_starting() && !machine.is_on_hold,

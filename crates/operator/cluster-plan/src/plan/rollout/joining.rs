@@ -17,7 +17,9 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
     let nodes = planner.cluster.nodes.clone();
     let paused = planner.cluster.input.paused;
     for &RolloutNode { machine, stage, .. } in &nodes {
-        if machine.awaits_join() && matches!(stage, Stage::Joining | Stage::Changing { .. }) {
+        let is_new =
+            machine.awaits_join() && matches!(stage, Stage::Joining | Stage::Changing { .. });
+        if is_new || machine.awaits_rejoin() {
             join_operations::advance(planner, machine);
         } else if stage == Stage::Joining && !paused {
             advance(planner, machine);

@@ -3,6 +3,7 @@
 mod blame;
 mod control_plane;
 mod credentials;
+mod defragmenting;
 mod disruptions;
 mod drain;
 mod etcd;

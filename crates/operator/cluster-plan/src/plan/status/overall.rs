@@ -10,6 +10,7 @@ use super::{ConditionState, Report};
 use crate::naming;
 use crate::observed::{OwnedSecret, Source};
 use crate::plan::configuration::JOIN_TOKEN;
+use crate::plan::etcd::Membership;
 use crate::plan::history::last_status;
 use crate::plan::listing::list;
 use crate::plan::selection::PlaneSelection;
@@ -50,6 +51,9 @@ impl Report<'_> {
         }
         if let Some(lost) = self.quorum_lost() {
             return lost;
+        }
+        if let Some(refusal) = self.inventory.etcd.as_ref().and_then(Membership::refusal) {
+            return ConditionState::new(false, Reason::EtcdReadOnly, refusal);
         }
         if let Some((reason, message)) = &self.assessment.adoption.waits_for {
             return ConditionState::new(false, *reason, &**message);
@@ -130,7 +134,11 @@ impl Report<'_> {
         let may_serve = !is_uncertain || was(&[Phase::Ready, Phase::ControlPlaneReady]);
         if ready.is_true() {
             Phase::Ready
-        } else if needs_change || self.has_failed() || self.quorum_lost().is_some() {
+        } else if needs_change
+            || self.has_failed()
+            || self.quorum_lost().is_some()
+            || ready.reason == Reason::EtcdReadOnly
+        {
             Phase::Failed
         } else if is_established && may_be_ready && serves == [true, true] {
             Phase::Ready

@@ -168,6 +168,7 @@ impl World {
         }
         let fails = std::mem::take(&mut self.fails_next_operation);
         let succeeds = match type_ {
+            OperationType::DefragmentEtcd => unreachable!("no simulated cluster asks for it"),
             OperationType::Reboot if !fails => {
                 self.restart(operation, machine)?;
                 return Ok(None);

@@ -50,7 +50,10 @@ fn notice(subject: &Subject<'_>, concern: &Concern, of_machines: &[Notice]) -> O
         })
     };
     let progress = report.rollout.as_ref().and_then(|it| it.message.as_deref());
-    let is_down = report.silent || subject.concern(Reason::EtcdQuorumLost).is_some();
+    let is_down = report.silent
+        || [Reason::EtcdQuorumLost, Reason::EtcdReadOnly]
+            .into_iter()
+            .any(|it| subject.concern(it).is_some());
     let level = match report.phase == Some(Phase::Failed) {
         true => Level::Error,
         false => Level::Warning,
@@ -144,6 +147,7 @@ fn notice(subject: &Subject<'_>, concern: &Concern, of_machines: &[Notice]) -> O
             Reason::AdoptionEvaluating
             | Reason::ClusterNotHealthy
             | Reason::Deleting
+            | Reason::EtcdReadOnly
             | Reason::GateClosed
             | Reason::KubeconfigNotFound
             | Reason::KubeconfigNotProven

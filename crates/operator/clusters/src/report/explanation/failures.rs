@@ -1,6 +1,6 @@
 //! The notices about machines: one for each cause, however many machines share it.
 
-use nico_api::explanation::{Level, Notice};
+use nico_api::explanation::{Level, Notice, REBOOTED};
 use nico_api::kubernetes_cluster::Phase;
 use nico_api::kubernetes_cluster::conditions::NODES_HEALTHY;
 use nico_api::reason::{BlockerClass, ClusterReason, ConfigurationReason, MachineReason};
@@ -103,6 +103,9 @@ fn of_change(subject: &Subject<'_>, mut group: Group<'_, &Failure>) -> Notice {
     let next_step = match failure.stage {
         _ if !has_stopped => {
             "NICO retries by itself. If the cause is in the flake, push a fix.".to_owned()
+        }
+        Stage::Activate if failure.message.contains(REBOOTED) => {
+            format!("Retry with {retry}. If the host goes down again, the commit may be the cause.")
         }
         Stage::Drain => format!(
             "Let the Pods be evicted, and then retry with {retry}. To wait for them instead, set `rollout.drain.onTimeout: Wait`."

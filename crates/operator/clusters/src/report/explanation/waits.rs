@@ -77,6 +77,7 @@ fn of_blocker(subject: &Subject<'_>, blocker: &BlockerStatus) -> Option<Notice> 
         Change::Update | Change::Join => "update",
         Change::Reboot => "restart",
         Change::Remove => "removal",
+        Change::Defragment => "defragmentation",
     };
     let command = |flag| subject.command("override", &format!("{}{flag}", subject.report.name));
     let (level, state, next_step) = if is_window {

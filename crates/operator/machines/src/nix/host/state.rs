@@ -167,9 +167,7 @@ impl Record {
             ),
             Some(Cause::Record) => "the host could not write its activation record".to_owned(),
             Some(Cause::Killed) => "the rollback guard on the host was killed".to_owned(),
-            Some(Cause::Rebooted) => {
-                "the host rebooted before the activation was confirmed".to_owned()
-            }
+            Some(Cause::Rebooted) => nico_api::explanation::REBOOTED.to_owned(),
             None => "the host did not report a cause".to_owned(),
         };
         let script = self.has_script_failed.then(|| SCRIPT_FAILED.to_owned());

@@ -237,3 +237,31 @@ fn only_operations_that_still_matter_are_kept() {
         assert_eq!(case.moves(), expected);
     }
 }
+
+#[test]
+fn the_members_that_a_restore_has_emptied_join_in_any_state_of_the_rollout() {
+    let states = [
+        "current",
+        "old",
+        "staged",
+        "stalled",
+        "failed",
+        "not-activated",
+        "activated",
+    ];
+    for (first, others) in states
+        .into_iter()
+        .flat_map(|first| states.map(|others| (first, others)))
+    {
+        let mut case = Case::waiting(&[&format!("cp-01 {first} ready")], &["cp-02", "cp-03"]);
+        case.host("cp-01").api_server = nico_distribution::ApiServer::Ready;
+        for name in ["cp-02", "cp-03"] {
+            let machine = case.machine(name);
+            *machine = member(&format!("{name} {others} down"));
+            (machine.join.is_needed, machine.host.is_emptied) = (true, true);
+        }
+        assert_eq!(case.joins(), ["cp-02 cp-01 1"], "{first} {others}");
+        let case = case.with_operation("cp-02", 1, OperationPhase::Running);
+        assert_eq!(case.joins(), [""; 0], "{first} {others}");
+    }
+}

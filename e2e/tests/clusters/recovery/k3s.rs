@@ -1,0 +1,106 @@
+//! The cases that are particular to k3s.
+
+use anyhow::{Context, Result, ensure};
+use nico_api::kubernetes_cluster::Phase;
+use serde_json::json;
+
+use super::backups::back_up;
+use super::cluster::{Cluster, RESTORE};
+use super::fidelity;
+
+/// A flag that a shell would take for a redirection, and one that names cp-01 as `services.k3s.serverAddr` does.
+pub const FLAGS: &str = r#"{ role, node }:
+[ "--kubelet-arg=eviction-hard=memory.available<500Mi" ]
+++ (if node.name == "cp-02" then [ "--server https://${builtins.head (builtins.match "(.*)12" node.ip)}11:6443" ] else [ ])
+"#;
+
+const CONTAINER: &str = "pgrep --full '^sleep infinity'";
+
+/// The backup is taken while only one server has the new token. The worker is unreachable during the restore.
+pub async fn restore_a_backup_from_a_rotation(cluster: &mut Cluster<'_>) -> Result<()> {
+    cluster.nico(&["rotate-token", "home", "--yes"]).await?;
+    back_up(cluster, "in-a-rotation").await?;
+    cluster.settle("the token is rotated").await?;
+    let before = fidelity::objects(cluster).await?;
+    let containers = || ["cp-01", "cp-02", "w-01"].map(|it| cluster.on(it, CONTAINER).ok());
+    let old = containers();
+    let rule = "INPUT -p tcp --dport 22 -j REJECT";
+    cluster.on("w-01", &format!("iptables -I {rule}"))?;
+    ensure!(
+        cluster
+            .nico(&RESTORE)
+            .await?
+            .contains("All containers restart")
+    );
+    cluster.on("w-01", &format!("iptables -D {rule}"))?;
+    cluster.settle("restored across a rotation").await?;
+    let new = containers();
+    ensure!(
+        old.iter()
+            .zip(&new)
+            .all(|(old, new)| new.is_some() && old != new),
+        "{old:?} {new:?}"
+    );
+    cluster
+        .expect("in-a-rotation", "in-a-rotation-later")
+        .await?;
+    fidelity::expect(cluster, &before, &["in-a-rotation-later"]).await
+}
+
+/// The reset works, but k3s crashes at each ordinary start.
+pub async fn end_a_crash_loop(cluster: &mut Cluster<'_>) -> Result<()> {
+    back_up(cluster, "crashed").await?;
+    let directory = "/run/systemd/system/k3s.service.d";
+    let crash = r#"/bin/sh -c "! grep -qs ready /var/lib/kubelet/nico-restore/stage || ! echo panic: unknown remote peer""#;
+    cluster.on("cp-01", &format!("mkdir -p {directory}; echo '[Service]\nRestartSec=3\nExecStartPre={crash}' >{directory}/crash.conf"))?;
+    cluster
+        .is_refused(
+            &RESTORE,
+            "cp-01: panic: unknown remote peer\n  k3s has crashed",
+        )
+        .await?;
+    cluster.on("cp-01", &format!("rm -r {directory}"))?;
+    cluster.settle("a crash loop is undone").await?;
+    cluster.expect("crashed-later", "nothing").await
+}
+
+/// A firewall that rejects looks like a Pod that refuses. Flannel needs UDP 8472.
+pub async fn break_the_pod_network(cluster: &mut Cluster<'_>) -> Result<()> {
+    cluster
+        .patch(json!({"rollout": {"nodeReadyTimeout": "25s"}}))
+        .await?;
+    for (rule, cause) in [
+        (
+            "FORWARD -p tcp -j REJECT",
+            "cannot reach its Pods: a firewall rejects",
+        ),
+        (
+            "INPUT -p udp --dport 8472 -j DROP",
+            "cannot reach its Pods: no response",
+        ),
+    ] {
+        cluster
+            .lab
+            .stack
+            .sandbox()
+            .repository()
+            .restore("k3s.nix")?;
+        let unit = format!(
+            r#"units."firewall.service" = {{ wantedBy = [ "multi-user.target" ]; text = "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/usr/sbin/iptables -I {rule}\nExecStop=/usr/sbin/iptables -D {rule}\n"; }};"#
+        );
+        cluster.push("k3s.nix", "\nin\n{", &unit).await?;
+        cluster.wait_for_notice(cause).await?;
+        cluster.wait_for_phase(Phase::Failed).await?;
+        cluster.wait_for_notice("was rolled back").await?;
+        cluster
+            .wait_for("a healthy node", async |it| {
+                it.rollout
+                    .iter()
+                    .all(|it| it.current.is_empty())
+                    .then_some(())
+                    .context("changing")
+            })
+            .await?;
+    }
+    Ok(())
+}
