@@ -65,8 +65,8 @@ pub(crate) struct Arguments {
     /// Maximum number of machines to install concurrently.
     #[arg(long, env = "NIO_INSTALL_CONCURRENCY", value_name = "NUMBER", default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..))]
     install_concurrency: u16,
-    /// Flake output from which Nix gets `nixos-anywhere` if it is not in the PATH.
-    #[arg(long, env = "NIO_INSTALLER_PACKAGE", value_name = "INSTALLABLE", default_value_t = nico_machines::configuration::Settings::default().installer_package)]
+    /// Flake output from which Nix gets `nixos-anywhere` if it is not in the PATH. Defaults to a pinned nixpkgs.
+    #[arg(long, env = "NIO_INSTALLER_PACKAGE", value_name = "INSTALLABLE", hide_default_value = true, default_value_t = nico_machines::configuration::Settings::default().installer_package)]
     installer_package: String,
     /// Which unused paths to delete from the Nix store: those that the operator added, all (for a store that nothing
     /// else uses), or none. Deployed and staged systems are always kept.

@@ -57,8 +57,8 @@ async fn k3s_names_a_crash_loop_and_a_broken_pod_network() -> Result<()> {
 #[ignore = "run it with ./scripts/test --long"]
 async fn kubeadm_is_restored_onto_empty_hosts() -> Result<()> {
     Cluster::run(Kind::Kubeadm, &["w-01"], async |cluster| {
+        fidelity::customize(cluster).await?;
         steps::restore_onto_empty_hosts(cluster).await?;
-        steps::run_pods(cluster).await?;
         steps::undo_a_failed_restore(cluster).await?;
         steps::restore_without_the_hook(cluster).await
     })

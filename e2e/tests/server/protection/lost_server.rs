@@ -130,5 +130,6 @@ async fn a_server_is_restored_from_s3_and_resets_a_machine_that_it_no_longer_nee
     home.says("nico machines | grep ^w", &["Available"]).await?;
     home.says("kubectl get events", &["Drain"]).await?;
     home.on("w", &format!("! systemctl is-active k3s && test ! -e {VOLUME} && test ! -e /var/lib/nio/files/join-token"))?;
-    home.settle().await
+    home.says("nico status | grep default/home", &["Ready"])
+        .await
 }

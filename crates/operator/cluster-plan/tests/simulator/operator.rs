@@ -136,8 +136,11 @@ impl World {
             Action::KeepApprovals(_) => {
                 unreachable!("no simulated cluster has `spec.deletionProtection`")
             }
-            Action::RecoverJoinToken { .. } | Action::StopReset { .. } => {
-                unreachable!("no simulated host is surveyed, and no cluster is deleted")
+            Action::RecoverJoinToken { .. } => unreachable!("no simulated host is surveyed"),
+            Action::StopReset { name, .. } => {
+                if let Some(found) = self.clusters[number].configurations.get_mut(name) {
+                    found.annotations_mut().remove(labels::REMOVAL_APPROVED);
+                }
             }
             Action::RequestBackup(_) => unreachable!("no simulated cluster has `spec.backup`"),
             Action::RemoveFinalizer => {
