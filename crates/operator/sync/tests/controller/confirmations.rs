@@ -28,7 +28,7 @@ async fn only_an_unused_secret_is_deleted_without_a_confirmation() {
         .await
         .unwrap_err();
 
-    lab.push(&[("all.yaml", ""), ("secrets.yaml", "")]);
+    lab.push(&[("all.yaml", "# Nothing.\n"), ("secrets.yaml", "")]);
     let pending = [
         "Secret/key",
         "Machine/cp-01",

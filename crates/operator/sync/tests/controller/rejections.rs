@@ -131,7 +131,7 @@ async fn an_invalid_commit_changes_nothing_and_is_reported_with_file_and_line() 
         (
             "cluster.yaml",
             lab.cluster("  paused: 'yes'\n"),
-            "8: KubernetesCluster/home: spec.paused: Invalid value",
+            "8: KubernetesCluster/home: spec.paused is \"yes\"; write true or false",
         ),
         (
             "z.yaml",
