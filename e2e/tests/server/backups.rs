@@ -6,8 +6,9 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use nico_api::operator::LEASE;
 use nico_e2e::{output, skipped, skipped_without};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::laptop::{Laptop, machine};
 
@@ -68,6 +69,15 @@ fn objects(laptop: &Laptop, folder: &str) -> Result<Vec<String>> {
         .collect())
 }
 
+/// The UID of the operator's Lease, which identifies a server to its hosts.
+fn server_id(objects: &[String]) -> Result<String> {
+    let key = format!(r#""coordination.k8s.io/leases/default/{LEASE}""#);
+    let line = objects.iter().find(|it| it.contains(&key));
+    let lease: Value = serde_json::from_str(line.context("the operator's Lease")?)?;
+    let uid = lease["object"]["metadata"]["uid"].as_str();
+    Ok(uid.context("the UID of the Lease")?.to_owned())
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_at_any_write_of_a_backup_or_a_restore_nothing_is_lost() -> Result<()> {
     if skipped_without(&[("strace", "strace")]) {
@@ -93,14 +103,22 @@ async fn killed_at_any_write_of_a_backup_or_a_restore_nothing_is_lost() -> Resul
     laptop.expect("restore older.jsonl", 1, "--force")?;
     laptop.nico("restore older.jsonl --force --data other")?;
     let (older, newer) = (objects(&laptop, "other")?, objects(&laptop, "data")?);
-    ensure!(older != newer);
+    let (older_id, newer_id) = (server_id(&older)?, server_id(&newer)?);
+    // Two restores of a backup differ in the server's ID, and in nothing else.
+    let equals_older = |objects: &[String]| -> Result<bool> {
+        let id = server_id(objects)?;
+        ensure!(id != older_id, "two servers have the same ID");
+        Ok(Vec::from_iter(objects.iter().map(|it| it.replace(&id, &older_id))) == older)
+    };
+    ensure!(!equals_older(&newer)?);
     let kills = kill_at_each(&laptop, WRITES, "restore older.jsonl --force", || {
         let now = objects(&laptop, "data")?;
         if now != newer {
             ensure!(
-                now == older,
+                equals_older(&now)?,
                 "it has neither all old objects nor all new ones"
             );
+            ensure!(server_id(&now)? != newer_id, "it has the original's ID");
             let backups = fs::read_dir(laptop.path("data/backups"))?.flatten();
             let replaced = backups
                 .map(|it| it.path())
@@ -111,7 +129,7 @@ async fn killed_at_any_write_of_a_backup_or_a_restore_nothing_is_lost() -> Resul
         Ok(())
     })?;
     ensure!(kills >= 20, "{kills}");
-    ensure!(objects(&laptop, "data")? == older);
+    ensure!(equals_older(&objects(&laptop, "data")?)?);
     Ok(())
 }
 
