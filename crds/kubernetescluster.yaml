@@ -84,8 +84,8 @@ spec:
                   keep:
                     default: 28
                     description: |-
-                      Number of successful backups to keep for each trigger: schedule, upgrade, removal, deletion and manual. Those of
-                      an earlier cluster with the same name are counted separately.
+                      Number of successful backups to keep for each trigger: schedule, upgrade, removal, restore, deletion and manual.
+                      Those of an earlier cluster with the same name are counted separately.
                     format: int32
                     maximum: 1000.0
                     minimum: 1.0
@@ -348,9 +348,9 @@ spec:
                 - message: dataPlane.machineSelector requires count
                   rule: "!has(self.machineSelector) || (has(self.machines) && size(self.machines) > 0) || has(self.count)"
               defragmentEtcd:
-                description: >-
-                  Whether NICO defragments an etcd member when that pays, at most once a day and
-                  only in a maintenance window.
+                description: |-
+                  Whether NICO defragments an etcd member that is full or has much unused space, at most once a day. If the
+                  cluster has maintenance windows, it waits for one.
                 type: boolean
               deletionProtection:
                 description: |-

@@ -126,8 +126,8 @@ pub struct BackupPolicy {
     #[serde(deserialize_with = "crate::duration::deserialize")]
     #[schemars(schema_with = "crate::schema::duration")]
     pub interval: Duration,
-    /// Number of successful backups to keep for each trigger: schedule, upgrade, removal, deletion and manual. Those of
-    /// an earlier cluster with the same name are counted separately.
+    /// Number of successful backups to keep for each trigger: schedule, upgrade, removal, restore, deletion and manual.
+    /// Those of an earlier cluster with the same name are counted separately.
     #[serde(default = "default_keep")]
     #[schemars(range(min = 1, max = 1000))]
     pub keep: i32,

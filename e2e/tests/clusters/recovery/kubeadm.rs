@@ -79,7 +79,7 @@ pub async fn fill_etcd(cluster: &mut Cluster<'_>) -> Result<()> {
         let get = "get lease cp-01 --namespace=kube-node-lease --output=jsonpath={.metadata.resourceVersion}";
         Ok(cluster.kubectl("cp-01", get).await?.parse()?)
     };
-    ensure!(cluster.nico(&RESTORE).await?.contains("etcd was full then"));
+    ensure!(cluster.nico(&RESTORE).await?.contains("etcd was full"));
     cluster.write("cp-01", "restored").await?;
     cluster.settle("a full etcd is restored").await?;
     cluster.expect("restored", "defragmented").await?;

@@ -175,7 +175,8 @@ pub struct KubernetesClusterSpec {
     /// Without this field, backups are taken only on request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<Box<BackupPolicy>>,
-    /// Whether NICO defragments an etcd member when that pays, at most once a day and only in a maintenance window.
+    /// Whether NICO defragments an etcd member that is full or has much unused space, at most once a day. If the
+    /// cluster has maintenance windows, it waits for one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub defragment_etcd: bool,
     /// The Flux installation that `nico bootstrap` sets up in the cluster. The operator ignores

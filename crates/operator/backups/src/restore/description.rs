@@ -50,7 +50,7 @@ pub(super) fn describe(
     lines.extend(workloads(hosts, choice, manifest).map(str::to_owned));
     if !manifest.alarms.is_empty() {
         lines.push(
-            "etcd was full then, so it is defragmented. If it stays full, the restore is undone."
+            "etcd was full in this backup, so it is defragmented. If it stays full, the restore is undone."
                 .to_owned(),
         );
     }
@@ -81,12 +81,14 @@ fn workloads(hosts: &[Host], choice: &Choice, backup: &Manifest) -> [&'static st
     };
     let pods = match first.and_then(|it| it.survey.as_ref()) {
         Some(it) if it.raises_revision => {
-            "Pods of the backup keep running, unless their node's Pod range changes. Later Pods stop."
+            "Pods of the backup keep running, unless their node's Pod range changes. Pods created since the backup stop."
         }
         Some(it) if !it.has_system && choice.distribution == Kubeadm => {
-            "Later Pods stop. If the new system has no etcdutl, all other containers restart."
+            "Pods created since the backup stop. If the new system has no etcdutl, all other containers restart."
         }
-        _ => "All containers restart, so that no controller keeps newer data. Later Pods stop.",
+        _ => {
+            "All containers restart, so that no controller keeps newer data. Pods created since the backup stop."
+        }
     };
     [workers, pods]
 }

@@ -17,7 +17,7 @@ pub(super) fn is_open(operation: &MachineOperation) -> bool {
     operation.spec.type_ == OperationType::DefragmentEtcd && !operation.is_finished()
 }
 
-/// The requests for the members for which a defragmentation pays. The rollout approves them in turn.
+/// The requests for the members that are full or have much unused space. The rollout approves them in turn.
 pub(super) fn due(inventory: &Inventory<'_>, now: Timestamp) -> Vec<Action> {
     let (observed, cluster) = (inventory.observed, &inventory.observed.cluster);
     let is_allowed = cluster.spec.defragment_etcd
