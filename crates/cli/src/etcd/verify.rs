@@ -4,9 +4,9 @@ use std::fs::File;
 use std::io::BufReader;
 use std::path::PathBuf;
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use clap::Args;
-use nico_server::AgeKeys;
+use nico_sops::Identity;
 use nico_terminal::text::printable;
 
 use crate::output::Screen;
@@ -24,12 +24,19 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let (keys, path) = (
-        AgeKeys::read(&arguments.age_key_file)?,
-        arguments.file.display(),
+    let mut keys = vec![];
+    for file in &arguments.age_key_file {
+        // The error omits the path, in whose place a user may have given the key itself.
+        let text = std::fs::read(file).context("cannot read the file in --age-key-file")?;
+        keys.extend(Identity::all(&String::from_utf8_lossy(&text)));
+    }
+    ensure!(
+        !keys.is_empty(),
+        "the key file has no complete AGE-SECRET-KEY-… line, or is protected by a passphrase"
     );
+    let path = arguments.file.display();
     let backup = File::open(&arguments.file)
-        .and_then(|it| nico_backups::verify_file(BufReader::new(it), keys.identities()))
+        .and_then(|it| nico_backups::verify_file(BufReader::new(it), &keys))
         .with_context(|| format!("cannot verify {path}"))?;
     let mut lines = vec![format!("{path} is intact.")];
     for (title, value) in [
