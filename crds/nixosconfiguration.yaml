@@ -424,10 +424,22 @@ spec:
                     - RolledBack
                     nullable: true
                     type: string
+                  percent:
+                    description: The finished share of a running build or copy.
+                    format: int64
+                    nullable: true
+                    type: integer
                   progress:
                     description: |-
                       Human-readable progress of a long-running step, such as the derivation being built, the
                       amount copied, or the phase of a full install.
+                    nullable: true
+                    type: string
+                  reboot:
+                    description: The cause of a reboot during an attempt.
+                    enum:
+                    - Requested
+                    - Unexpected
                     nullable: true
                     type: string
                   rollbacks:
@@ -468,6 +480,36 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              outdatedToken:
+                description: True if the reported drift is a join token that the host does not use.
+                nullable: true
+                type: boolean
+              previous:
+                description: >-
+                  The system that was applied before the current update. A rollback to it needs
+                  no source.
+                nullable: true
+                properties:
+                  commit:
+                    description: Git commit.
+                    type: string
+                  configurationHash:
+                    description: Hash (`sha256:…`) of all inputs that determine the system, except the commit.
+                    nullable: true
+                    type: string
+                  kubernetesVersion:
+                    description: >-
+                      Kubernetes version in the closure, such as `1.31.4`. Absent if it cannot be
+                      determined.
+                    nullable: true
+                    type: string
+                  systemPath:
+                    description: Nix store path of the system.
+                    type: string
+                required:
+                - commit
+                - systemPath
+                type: object
               rebootRequired:
                 description: |-
                   Whether a reboot is required for the configuration, or its kernel, initrd or kernel modules,
@@ -492,6 +534,10 @@ spec:
                 properties:
                   commit:
                     description: Git commit.
+                    type: string
+                  configurationHash:
+                    description: Hash (`sha256:…`) of all inputs that determine the system, except the commit.
+                    nullable: true
                     type: string
                   kubernetesVersion:
                     description: >-

@@ -854,6 +854,12 @@ spec:
                 description: Strategy for rolling out changes to the nodes.
                 nullable: true
                 properties:
+                  allowVersion:
+                    description: |-
+                      A Kubernetes version, such as `1.31.4`, that is rolled out although it is a downgrade or skips a
+                      minor version.
+                    nullable: true
+                    type: string
                   before:
                     description: Deadlines before which nodes are restarted.
                     nullable: true
@@ -1193,7 +1199,7 @@ spec:
                     description: |-
                       Order in which the roles are updated. `Auto` updates the control plane first if the rollout
                       upgrades Kubernetes, and the workers first otherwise. `WorkersFirst` and `ControlPlaneFirst`
-                      set a fixed order.
+                      set a fixed order. They also let a downgrade or a skipped minor version through, with a warning.
                     enum:
                     - Auto
                     - WorkersFirst
@@ -1293,6 +1299,18 @@ spec:
                 items:
                   description: The reason why a change is blocked.
                   properties:
+                    awaits:
+                      description: The thing that a blocker waits for, where its reason leaves that open.
+                      enum:
+                      - Volumes
+                      - SoakTime
+                      - NodeStatus
+                      nullable: true
+                      type: string
+                    cause:
+                      description: The explanation without the machine and its change.
+                      nullable: true
+                      type: string
                     change:
                       description: The type of change that is blocked.
                       enum:
@@ -1302,12 +1320,27 @@ spec:
                       - Join
                       - Defragment
                       type: string
+                    gate:
+                      description: Name of the gate that the change waits for.
+                      nullable: true
+                      type: string
                     machine:
                       description: The Machine whose change is blocked. Absent if the whole rollout is blocked.
                       nullable: true
                       type: string
                     message:
                       description: Human-readable explanation.
+                      type: string
+                    phase:
+                      description: The phases of every change, in order.
+                      enum:
+                      - Permit
+                      - Drain
+                      - Act
+                      - Verify
+                      - Finish
+                      - Undo
+                      nullable: true
                       type: string
                     reason:
                       description: Machine-readable reason, such as `EtcdQuorumAtRisk`.
@@ -1624,6 +1657,27 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              outage:
+                description: >-
+                  The cause of a condition with the reason `ClusterUnreachable` or
+                  `EtcdQuorumLost`.
+                nullable: true
+                properties:
+                  cause:
+                    description: The kind of outage.
+                    enum:
+                    - Unreachable
+                    - QuorumLost
+                    - Recovering
+                    type: string
+                  lostMembers:
+                    description: The etcd voters that are unreachable or have no data, if the quorum is lost.
+                    items:
+                      type: string
+                    type: array
+                required:
+                - cause
+                type: object
               pendingRemovals:
                 description: Removals that wait for `nico approve`. No other change starts in the meantime.
                 items:
@@ -1785,6 +1839,62 @@ spec:
                     items:
                       type: string
                     type: array
+                  failure:
+                    description: The failure that has stopped the rollout.
+                    nullable: true
+                    properties:
+                      attempt:
+                        description: Hash that identifies the rollout.
+                        type: string
+                      commit:
+                        description: Git commit that was being rolled out.
+                        nullable: true
+                        type: string
+                      inputs:
+                        description: |-
+                          Hash of the commit and the settings, without the cluster's members. The rollout is not retried
+                          while it stays the same.
+                        nullable: true
+                        type: string
+                      interrupted:
+                        description: >-
+                          Whether the host went down during the update, so that the commit may not be at
+                          fault.
+                        type: boolean
+                      machine:
+                        description: Name of the Machine.
+                        type: string
+                      message:
+                        description: The error message.
+                        type: string
+                      reason:
+                        description: Reason of the NixosConfiguration's `Ready` condition, if applying it has failed.
+                        nullable: true
+                        type: string
+                      step:
+                        description: The step that failed.
+                        enum:
+                        - Source
+                        - Files
+                        - Evaluate
+                        - Build
+                        - Install
+                        - Copy
+                        - Apply
+                        - Drain
+                        - Activate
+                        - Confirm
+                        - Record
+                        - NodeReady
+                        - Gate
+                        - PodStart
+                        type: string
+                    required:
+                    - attempt
+                    - machine
+                    - message
+                    - step
+                    type: object
                   message:
                     description: Human-readable description of what the rollout is doing or waiting for.
                     nullable: true
@@ -1816,6 +1926,38 @@ spec:
                     description: Number of nodes that run the target revision.
                     format: int32
                     type: integer
+                  versionChange:
+                    description: >-
+                      A downgrade of Kubernetes, or a skipped minor version, that no user has
+                      confirmed.
+                    nullable: true
+                    properties:
+                      downgrade:
+                        description: True for a downgrade, false for an upgrade that skips a minor version.
+                        type: boolean
+                      from:
+                        description: The version that it runs.
+                        type: string
+                      machine:
+                        description: The first control plane Machine that is affected.
+                        type: string
+                      to:
+                        description: The version that is staged.
+                        type: string
+                      verdict:
+                        description: The decision.
+                        enum:
+                        - Refused
+                        - RollbackRefused
+                        - AllowedByOrder
+                        type: string
+                    required:
+                    - downgrade
+                    - from
+                    - machine
+                    - to
+                    - verdict
+                    type: object
                 required:
                 - targetCommit
                 - targetHash
@@ -1831,6 +1973,30 @@ spec:
                 description: Machines selected as workers, in order of selection.
                 items:
                   type: string
+                type: array
+              unhealthyNodes:
+                description: Machines whose Node is missing or not Ready.
+                items:
+                  description: A machine without a Ready Node.
+                  properties:
+                    cause:
+                      description: The kind of problem.
+                      enum:
+                      - Missing
+                      - NotReady
+                      - NewMachineId
+                      type: string
+                    machine:
+                      description: Name of the Machine.
+                      type: string
+                    message:
+                      description: Message of the Node's `Ready` condition.
+                      nullable: true
+                      type: string
+                  required:
+                  - cause
+                  - machine
+                  type: object
                 type: array
             type: object
         required:
@@ -2824,10 +2990,22 @@ spec:
                     - RolledBack
                     nullable: true
                     type: string
+                  percent:
+                    description: The finished share of a running build or copy.
+                    format: int64
+                    nullable: true
+                    type: integer
                   progress:
                     description: |-
                       Human-readable progress of a long-running step, such as the derivation being built, the
                       amount copied, or the phase of a full install.
+                    nullable: true
+                    type: string
+                  reboot:
+                    description: The cause of a reboot during an attempt.
+                    enum:
+                    - Requested
+                    - Unexpected
                     nullable: true
                     type: string
                   rollbacks:
@@ -2868,6 +3046,36 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              outdatedToken:
+                description: True if the reported drift is a join token that the host does not use.
+                nullable: true
+                type: boolean
+              previous:
+                description: >-
+                  The system that was applied before the current update. A rollback to it needs
+                  no source.
+                nullable: true
+                properties:
+                  commit:
+                    description: Git commit.
+                    type: string
+                  configurationHash:
+                    description: Hash (`sha256:…`) of all inputs that determine the system, except the commit.
+                    nullable: true
+                    type: string
+                  kubernetesVersion:
+                    description: >-
+                      Kubernetes version in the closure, such as `1.31.4`. Absent if it cannot be
+                      determined.
+                    nullable: true
+                    type: string
+                  systemPath:
+                    description: Nix store path of the system.
+                    type: string
+                required:
+                - commit
+                - systemPath
+                type: object
               rebootRequired:
                 description: |-
                   Whether a reboot is required for the configuration, or its kernel, initrd or kernel modules,
@@ -2892,6 +3100,10 @@ spec:
                 properties:
                   commit:
                     description: Git commit.
+                    type: string
+                  configurationHash:
+                    description: Hash (`sha256:…`) of all inputs that determine the system, except the commit.
+                    nullable: true
                     type: string
                   kubernetesVersion:
                     description: >-

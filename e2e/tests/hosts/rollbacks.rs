@@ -1,7 +1,7 @@
 //! The host's rollback runs whatever NixOS' activation program does, and reports its result.
 
 use anyhow::{Context, Result, ensure};
-use nico_api::labels::{ACTIVATION_TIMEOUT, FAILED_ROLLOUT};
+use nico_api::labels::{ACTIVATION_TIMEOUT, CHANGING_SINCE, FAILED_ROLLOUT};
 use nico_e2e::{OneHost, skipped};
 use serde_json::json;
 
@@ -42,7 +42,8 @@ async fn a_check_against_downgrades_does_not_block_a_rollback() -> Result<()> {
     ensure!(message.contains("this is a downgrade"), "{message}");
 
     // A cluster marks the configuration that it rolls back.
-    annotate(&one, FAILED_ROLLOUT, "{}").await?;
+    let failure = r#"{"attempt":"a","step":"NodeReady","message":"not ready"}"#;
+    annotate(&one, FAILED_ROLLOUT, failure).await?;
     let retry = json!({"ref": first, "activation": {"confirmTimeout": "61s"}});
     one.configure(retry).await?;
     one.applied(&first).await?;
@@ -164,4 +165,51 @@ async fn an_activation_that_hangs_is_stopped_and_a_read_only_boot_partition_is_e
     one.on_host("umount /var/lib/boot-loader")?;
     one.applied(&third).await?;
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_is_finished_and_undone_without_git_or_a_copy_of_it() -> Result<()> {
+    if skipped() {
+        return Ok(());
+    }
+    let mut one = OneHost::start(&[]).await?;
+    let first = one.push("1", "")?;
+    one.configure(json!({"ref": first})).await?;
+    one.applied(&first).await?;
+    let second = one.push("2", "")?;
+    one.staged(&second, json!({"ref": second})).await?;
+
+    std::fs::remove_dir_all(one.repository().join(".git"))?;
+    let state = one.lab.stack.sandbox().directory().join("operator/state");
+    std::fs::rename(&state, state.with_extension("lost"))?;
+    one.lab.restart_operator()?;
+    annotate(&one, CHANGING_SINCE, "2026-01-01T00:00:00Z").await?;
+    for (commit, content) in [(second, "2"), (first, "1")] {
+        one.configure(json!({"ref": commit})).await?;
+        one.applied(&commit).await?;
+        ensure!(one.running()? == content);
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_boot_default_that_cannot_be_restored_is_reported_and_keeps_its_root() -> Result<()> {
+    const ROOTS: &str = "/nix/var/nix/gcroots/nio-boot-default";
+    if skipped() {
+        return Ok(());
+    }
+    let one = OneHost::start(&[]).await?;
+    let first = one.push("1", "")?;
+    one.configure(json!({})).await?;
+    one.applied(&first).await?;
+    one.on_host("mkdir /var/lib/boot-loader/default.new")?;
+    one.push("2", "")?;
+    let message = one.reason("RolledBack").await?;
+    let expected = "do not reboot the host, because its old boot default could not be restored (Failed to install";
+    ensure!(message.contains(expected), "{message}");
+    ensure!(one.on_host(&format!("cat {ROOTS}/*/etc/content"))?.trim() == "2");
+
+    one.on_host("rm -r /var/lib/boot-loader/default.new")?;
+    one.applied(&one.push("3", "")?).await?;
+    one.on_host(&format!("test ! -e {ROOTS}")).map(drop)
 }

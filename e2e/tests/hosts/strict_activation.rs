@@ -100,10 +100,7 @@ async fn a_unit_that_failed_before_undoes_no_change_and_is_named() -> Result<()>
     ])?;
     one.push("fourth", "")?;
     let message = one.reason("RolledBack").await?;
-    ensure!(
-        message.contains("units failed after the activation: bad.service ("),
-        "{message}"
-    );
+    ensure!(message.contains("bad.service failed"), "{message}");
     ensure!(message.contains("no such flag"), "{message}");
     ensure!(one.running()? == "third");
     Ok(())
@@ -156,10 +153,7 @@ async fn a_unit_that_crashed_counts_as_up_only_once_it_is_active() -> Result<()>
     one.units(&[("slow", slow)])?;
     one.push("second", "")?;
     let message = one.reason("RolledBack").await?;
-    ensure!(
-        message.contains("units failed after the activation: slow.service ("),
-        "{message}"
-    );
+    ensure!(message.contains("slow.service failed"), "{message}");
     ensure!(message.contains("\nunknown flag\n"), "{message}");
     Ok(())
 }

@@ -1,5 +1,6 @@
 //! Durations as people write them: those of Go, and days.
 
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::core::Duration;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
@@ -84,6 +85,11 @@ pub(crate) fn deserialize_option<'de, D: Deserializer<'de>>(
 
 fn parse_field<E: Error>(text: &str) -> Result<Duration, E> {
     parse(text).map_err(|advice| E::custom(format!("invalid duration {text:?}: {advice}")))
+}
+
+/// Whether `limit` has passed between `since` and `now`.
+pub fn has_elapsed(since: Timestamp, limit: std::time::Duration, now: Timestamp) -> bool {
+    now.duration_since(since) >= SignedDuration::try_from(limit).unwrap_or(SignedDuration::MAX)
 }
 
 #[cfg(test)]

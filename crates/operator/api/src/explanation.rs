@@ -113,6 +113,3 @@ impl Notice {
         }
     }
 }
-
-/// The cause of an activation that a power cut has interrupted.
-pub const REBOOTED: &str = "the host rebooted before the activation was confirmed";

@@ -9,6 +9,7 @@
 //! - [`kubernetes_cluster`]: `KubernetesCluster`, a workload cluster that runs on Machines
 //! - [`etcd_backup`], [`etcd_restore`]: `EtcdBackup` and `EtcdRestore`, for the etcd of such a cluster
 //! - [`git_sync`]: `GitSync`, a directory of manifests that `nico server` keeps applied
+//! - [`node_change`]: the record of a node's update, restart, reboot or removal
 //! - [`condition`], [`reason`]: Kubernetes conditions and their reasons
 //! - [`labels`], [`names`], [`references`]: labels, annotations, validated names, object references
 //! - [`explanation`]: the state of a cluster in words; [`log`]: the Secret with the log of a failure
@@ -32,6 +33,7 @@ pub mod machine_operation;
 pub mod names;
 pub mod netboot;
 pub mod nixos_configuration;
+pub mod node_change;
 pub mod operator;
 pub mod reason;
 pub mod references;

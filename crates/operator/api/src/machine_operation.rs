@@ -1,7 +1,6 @@
 //! `MachineOperation`: a one-time operation on a Machine.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use k8s_openapi::jiff::Timestamp;
 use kube::{CustomResource, KubeSchema, ResourceExt};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -195,11 +194,6 @@ impl MachineOperation {
             self.phase(),
             OperationPhase::Succeeded | OperationPhase::Failed
         )
-    }
-
-    /// Whether the cluster's approval is too old to act on. A user's own approval does not expire.
-    pub fn has_expired_permit(&self, now: Timestamp) -> bool {
-        labels::permit_expiry(self).is_some_and(|expiry| expiry <= now)
     }
 
     /// Whether the operation has been approved, possibly with a permit that has expired: see [`labels::APPROVED`].

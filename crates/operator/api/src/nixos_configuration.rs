@@ -335,6 +335,12 @@ pub struct NixosConfigurationStatus {
     /// The system that is staged on the host and awaits activation while `spec.hold` is true.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub staged: Option<StagedSystem>,
+    /// The system that was applied before the current update. A rollback to it needs no source.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub previous: Option<StagedSystem>,
+    /// True if the reported drift is a join token that the host does not use.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outdated_token: Option<bool>,
     /// The most recent attempt to apply the configuration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_attempt: Option<Attempt>,
@@ -355,6 +361,9 @@ pub struct StagedSystem {
     /// Kubernetes version in the closure, such as `1.31.4`. Absent if it cannot be determined.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kubernetes_version: Option<String>,
+    /// Hash (`sha256:…`) of all inputs that determine the system, except the commit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub configuration_hash: Option<String>,
 }
 
 /// One attempt to apply a configuration.
@@ -377,6 +386,12 @@ pub struct Attempt {
     /// amount copied, or the phase of a full install.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub progress: Option<String>,
+    /// The finished share of a running build or copy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub percent: Option<i64>,
+    /// Set if the host has rebooted during the attempt.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reboot: Option<Reboot>,
     /// Outcome of the attempt. Absent while it is in progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<Outcome>,
@@ -402,6 +417,15 @@ pub struct Attempt {
     /// that it took in a successful attempt for this commit.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub seconds: BTreeMap<String, i64>,
+}
+
+/// The cause of a reboot during an attempt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum Reboot {
+    /// NICO has rebooted the host into the new system.
+    Requested,
+    /// The host went down before the activation was confirmed, for example in a power cut.
+    Unexpected,
 }
 
 /// The steps of applying a configuration, in order.

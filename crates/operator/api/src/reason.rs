@@ -222,6 +222,8 @@ reasons! {
     BlockerReason {
         Paused = "The cluster is paused by `nico pause` or `spec.paused`.",
         SourceUnresolved = "The Git reference cannot be resolved.",
+        JoinTokenUnusable = "The cluster's join token Secret exists, but cannot be used.",
+        RecordUnreadable = "An annotation that records a node's change has an invalid value.",
         StateUnknown = "The workload cluster is unreachable or has only just recovered, or the state of a node cannot be determined.",
         NotStaged = "The desired revision has not been staged on a machine yet.",
         AnotherChangeFirst = "Another machine has to finish its update, reboot, join or removal first.",
@@ -234,7 +236,7 @@ reasons! {
         EtcdMemberInUse = "A MachineOperation would remove the etcd member of a machine that is still part of the cluster.",
         MaxUnavailable = "The number of unavailable workers has reached `rollout.maxUnavailableWorkers`.",
         VersionSkew = "A control plane node must be upgraded before a machine with a newer Kubernetes version can join.",
-        BackupFirst = "etcd has to be backed up before a control plane node gets a newer Kubernetes version, or leaves.",
+        BackupFirst = "etcd has to be backed up before a control plane node gets another Kubernetes version, or leaves.",
         RemovalNotApproved = "The cluster has `deletionProtection`, and the removal waits for `nico approve`.",
         OutsideWindow = "None of the windows in `rollout.maintenance` is open.",
         GateCheck = "One of `rollout.gates` is being checked, or `rollout.soakTime` has not passed yet.",
@@ -269,6 +271,8 @@ impl BlockerReason {
         match self {
             Self::Paused
             | Self::SourceUnresolved
+            | Self::JoinTokenUnusable
+            | Self::RecordUnreadable
             | Self::NotStaged
             | Self::AnotherChangeFirst
             | Self::MachinesMissing

@@ -12,8 +12,9 @@ use crate::kubeconfig::Kubeconfig;
 use crate::observed::ObjectVersion;
 use crate::role::Role;
 
-pub use causes::{Cause, Failure, Need, NodeRemoval};
+pub use causes::{Cause, Need, NodeRemoval};
 pub use description::Description;
+pub use nico_api::node_change::Failure;
 
 /// One idempotent change to the management cluster or the workload cluster.
 #[derive(Clone, Debug, PartialEq)]

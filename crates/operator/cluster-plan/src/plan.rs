@@ -1,107 +1,42 @@
 //! Plans the next actions of a cluster and its status: pure functions over one snapshot.
 //!
-//! - [`queries`]: the queries to send to the workload cluster and the hosts
-//! - [`inventory`]: the snapshot indexed by machine; [`etcd`]: the etcd members
-//! - `assessment`: combines the following into the input of the rollout
-//! - [`selection`]: selects machines, claims and releases them; `leaving`: those that are no longer selected
-//! - `approval`: the removals that wait for a user; `takeover`: a running cluster of which NICO has no record
-//! - [`installation`]: decides whether a machine may be wiped
-//! - [`adoption`]: verifies the machines of a cluster that NICO did not create
-//! - [`cluster_init`]: the init node, and the join targets of the other machines
-//! - [`topology`]: generates `cluster.nix`, the file that lists the cluster's members
-//! - [`configuration`]: the NixosConfiguration of each machine
-//! - [`readiness`]: the state of each machine; [`identity`]: matches machines with Nodes;
-//!   [`host`]: the state of a machine's host; `disk`: how it starts from an empty disk; [`drift`]: hosts that
-//!   were changed by hand; [`disruptive_operation`]: reboots and restarts
-//! - `facts`: whether a machine serves, is an etcd member, has data, and has joined; `evidence`: their input
-//! - [`join`]: hosts that need credentials to join; `nodeless`: control plane machines without a Node
-//! - [`health_check`]: the evidence that a node is healthy after a change; [`version`]: Kubernetes versions
-//! - [`gate_check`]: the evidence that the workloads are healthy after a node's change
-//! - [`renewal`]: replaces the published kubeconfig
-//! - [`rollout`]: the next steps of a rollout; [`annotations`]: the annotations that store a rollout's
-//!   progress; [`attempt`]: the hash that identifies a rollout; [`durations`]: how long an update took
-//! - [`restart`]: the machines that need a restart; `certificates`: those whose certificates are due
-//! - [`window`]: whether a maintenance window is open; `reboots`: the updates that may reboot their machine
-//! - [`rollback`]: the pin to an earlier commit
-//! - `backups`, `defragmentation`: when etcd gets them; `restore`: the cluster's part in a restore
-//! - [`deletion`]: the deletion of a cluster; `recreation`: configurations that someone else has deleted
-//! - [`actions`]: the ordered actions; `moves`, `operations`: those of the rollout; `requeue`: the next reconcile
-//! - [`history`]: the last rollout; [`status`]: the new status
+//! A plan is made in five directories, each of which imports only from those before it:
 //!
-//! The planner uses no async code, client, clock or randomness.
+//! 1. `known`: the state of each machine
+//! 2. `desired`: the machines, and what they should run
+//! 3. `permitted`: the disruption check
+//! 4. `done`: the next actions
+//! 5. `reported`: the status
+//!
+//! [`queries`] decides what the next snapshot has to contain. The planner uses no async code, client, clock or randomness.
 
-mod actions;
-pub mod adoption;
-pub mod annotations;
-mod approval;
-mod assessment;
-pub mod attempt;
-mod backups;
-pub mod baseline;
-mod certificates;
-pub mod cluster_init;
-pub mod configuration;
-mod defragmentation;
-pub mod deletion;
-mod disk;
-pub mod disruptive_operation;
-pub mod drift;
-pub mod durations;
-pub mod etcd;
-mod evidence;
-mod facts;
-pub mod gate_check;
-pub mod health_check;
-mod history;
-pub mod host;
-mod identity;
-pub mod installation;
-pub mod inventory;
-pub mod join;
-mod leaving;
-mod listing;
-mod lost_kubeconfig;
-mod moves;
-mod node_state;
-mod nodeless;
-mod operations;
-mod progress;
+mod desired;
+mod done;
+mod exports;
+mod known;
+mod permitted;
 pub mod queries;
-pub mod readiness;
-mod reboots;
-mod recreation;
-pub mod renewal;
-mod requeue;
-pub mod restart;
-mod restore;
-mod revision;
-pub mod rollback;
-pub mod rollout;
-mod secret_actions;
-pub mod selection;
-pub mod status;
-mod takeover;
-pub mod topology;
-mod version;
-pub mod window;
+mod reported;
 
 use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
-use kube::ResourceExt;
 use nico_api::kubernetes_cluster::{BlockerStatus, KubernetesClusterStatus};
-use nico_api::labels;
 use nico_api::names::MachineName;
 
 use crate::action::Action;
 use crate::observed::{Observed, Workload};
+use done::actions::has_finalizer;
 
 use inventory::Inventory;
-use requeue::requeue_after;
+use reported::requeue::requeue_after;
 use rollout::Move;
 
-pub use assessment::{Assessment, assess};
-pub use requeue::Intervals;
+use done::actions;
+pub use done::assessment::{Assessment, assess};
+pub use exports::*;
+use permitted::approval;
+pub use reported::requeue::Intervals;
 
 /// The result of planning one reconcile of a cluster.
 #[derive(Clone, Debug, PartialEq)]
@@ -222,14 +157,6 @@ fn to_examine(assessment: &Assessment) -> Vec<MachineName> {
         .map(|it| it.machine.clone())
         .filter(is_activated)
         .collect()
-}
-
-fn has_finalizer(observed: &Observed) -> bool {
-    observed
-        .cluster
-        .finalizers()
-        .iter()
-        .any(|finalizer| finalizer == labels::CLUSTER_FINALIZER)
 }
 
 #[cfg(test)]

@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use nico_api::labels::PREVIOUS_SPEC;
-use nico_api::{KubernetesCluster, Machine, NixosConfiguration};
+use nico_api::node_change::NodeChange;
+use nico_api::{KubernetesCluster, Machine, NixosConfiguration, NixosConfigurationSpec};
 
 pub use exposure::{Exposure, ROTATION_ADVICE};
 
@@ -78,24 +78,34 @@ pub fn key_of<'a>(cluster: &KubernetesCluster, machine: &'a Machine) -> Option<&
 
 /// Whether a machine's active configuration references the Secret. A staged one does not count.
 pub fn runs_with(configuration: &NixosConfiguration, secret: &str) -> bool {
-    let previous = configuration.annotations().get(PREVIOUS_SPEC);
-    match previous.filter(|_| configuration.spec.hold) {
-        Some(text) => text.contains(&format!("\"{secret}\"")),
-        None => references_secret(configuration, secret),
+    references(
+        active_spec(configuration, &NodeChange::of(configuration)),
+        secret,
+    )
+}
+
+/// The spec that the machine runs, as opposed to one that is only staged.
+pub(crate) fn active_spec<'a>(
+    configuration: &'a NixosConfiguration,
+    record: &'a NodeChange,
+) -> &'a NixosConfigurationSpec {
+    record
+        .previous
+        .as_deref()
+        .filter(|_| configuration.spec.hold)
+        .unwrap_or(&configuration.spec)
+}
+
+/// Whether a configuration references a Secret, or may need it for a rollback.
+pub(crate) fn names(configuration: &NixosConfiguration, secret: &str) -> bool {
+    references(&configuration.spec, secret) || {
+        let record = NodeChange::of(configuration);
+        record.unreadable.is_some() || record.previous.is_some_and(|it| references(&it, secret))
     }
 }
 
-/// Whether a configuration references a Secret, or did before the current rollout.
-pub(crate) fn names(configuration: &NixosConfiguration, secret: &str) -> bool {
-    // The previous spec is large, because it contains all of `cluster.nix`, so it is searched as text
-    // instead of being parsed.
-    let previous = configuration.annotations().get(PREVIOUS_SPEC);
-    references_secret(configuration, secret)
-        || previous.is_some_and(|text| text.contains(&format!("\"{secret}\"")))
-}
-
-fn references_secret(configuration: &NixosConfiguration, secret: &str) -> bool {
-    let files = configuration.spec.additional_files.iter();
+pub(crate) fn references(spec: &NixosConfigurationSpec, secret: &str) -> bool {
+    let files = spec.additional_files.iter();
     let mut references = files.filter_map(|file| file.secret_ref.as_ref());
     references.any(|reference| reference.name == secret)
 }

@@ -13,7 +13,7 @@ use kube::api::PostParams;
 use kube::core::NamespaceResourceScope;
 use kube::{Api, Client, Resource, ResourceExt};
 use nico_api::names::MachineName;
-use nico_api::{KubernetesCluster, MachineOperation, labels};
+use nico_api::{KubernetesCluster, MachineOperation, labels, node_change};
 use nico_runtime::category::{Categorized, Category};
 use nico_runtime::finalizers;
 use serde_json::{Value, json};
@@ -205,13 +205,12 @@ impl<'a> Executor<'a> {
             Action::ApproveOperation {
                 name, uid, expires, ..
             } => {
-                let approval =
-                    json!({labels::APPROVED: "true", labels::PERMIT_EXPIRES: expires.to_string()});
+                let approval = node_change::permit_patch(Some(*expires));
                 self.patch_operation(name, json!({"uid": uid, "annotations": approval}))
                     .await
             }
             Action::WithdrawApproval(ObjectVersion { name, version }) => {
-                let none = json!({labels::APPROVED: null, labels::PERMIT_EXPIRES: null});
+                let none = node_change::permit_patch(None);
                 self.patch_operation(
                     name,
                     json!({"resourceVersion": version, "annotations": none}),
@@ -221,7 +220,7 @@ impl<'a> Executor<'a> {
             Action::RecordOperationHealth {
                 name, health_check, ..
             } => {
-                let record = json!({"annotations": {labels::HEALTH_CHECK: health_check}});
+                let record = json!({"annotations": node_change::health_check_patch(health_check)});
                 self.patch_operation(name, record).await
             }
             Action::DeleteOperation { name, uid, .. } => {

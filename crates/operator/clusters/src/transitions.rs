@@ -192,10 +192,10 @@ mod tests {
     use super::*;
     use crate::action::Action;
     use crate::fixtures::{World, at};
-    use crate::plan::annotations::RolloutAnnotations;
     use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
     use nico_api::condition::ConditionStatus;
     use nico_api::kubernetes_cluster::RolloutStatus;
+    use nico_api::node_change::NodeChange;
 
     fn status(target: &str, rolling_out: ConditionStatus, reason: &str) -> KubernetesClusterStatus {
         let mut status = KubernetesClusterStatus {
@@ -290,9 +290,11 @@ mod tests {
     fn a_rolled_back_machine_is_not_reported_as_updated() {
         let reason = |failure| {
             let mut configuration = Box::<nico_api::NixosConfiguration>::default();
-            let mut annotations = RolloutAnnotations::default();
-            annotations.failure = failure;
-            annotations.write_to(&mut configuration);
+            let annotations = NodeChange {
+                failure,
+                ..NodeChange::default()
+            };
+            annotations.write_to(&mut *configuration);
             of_action(&Action::CompleteUpdate(configuration))
                 .unwrap()
                 .reason

@@ -6,10 +6,10 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::{ActivationAction, RebootPolicy};
+use nico_api::node_change::NodeChange;
 use nico_api::{NixosConfiguration, NixosConfigurationSpec, labels};
 use nico_cluster_plan::naming::are_copies;
 use nico_cluster_plan::observed::Observed;
-use nico_cluster_plan::plan::annotations::RolloutAnnotations;
 use nico_cluster_plan::plan::configuration::without_user_fields;
 use nico_cluster_plan::plan::{drift, readiness};
 use nico_machines::configuration::checkout::kubernetes_version;
@@ -281,7 +281,7 @@ fn running_spec(configuration: &NixosConfiguration) -> Option<NixosConfiguration
     if !readiness::has_run(configuration) {
         return None;
     }
-    let previous = RolloutAnnotations::of(configuration).previous();
+    let previous = NodeChange::of(configuration).previous();
     let previous = previous.filter(|_| !readiness::is_applied(configuration));
     let mut spec = previous.unwrap_or_else(|| configuration.spec.clone());
     let status = configuration.status.as_ref();

@@ -45,11 +45,6 @@ impl AgeKeys {
         Ok(Self(keys))
     }
 
-    /// Returns all keys.
-    pub fn identities(&self) -> &[Identity] {
-        &self.0
-    }
-
     /// Returns the key that encrypts.
     pub(crate) fn current(&self) -> Option<&Identity> {
         self.0.first()

@@ -30,6 +30,7 @@ pub(crate) fn invalid(object: &Value) -> Vec<(String, String)> {
     let spec = &object["spec"];
     names
         .chain(invalid_worker_limit(spec))
+        .chain(invalid_version(spec))
         .chain(invalid_rollout_fields(object))
         .chain(invalid_endpoint(spec))
         .chain(invalid_host_keys(spec, "spec"))
@@ -91,6 +92,17 @@ fn invalid_worker_limit(spec: &Value) -> Option<(String, String)> {
         "{field} is {}; use an integer of at least 1 without quotes, or a percentage such as 25%",
         printable(&limit.to_string())
     );
+    (!is_valid).then_some((field.to_owned(), problem))
+}
+
+fn invalid_version(spec: &Value) -> Option<(String, String)> {
+    let (field, text) = (
+        "spec.rollout.allowVersion",
+        spec["rollout"]["allowVersion"].as_str()?,
+    );
+    let numbers = text.trim().trim_start_matches('v').split('.').take(2);
+    let is_valid = numbers.filter(|it| it.parse::<u32>().is_ok()).count() == 2;
+    let problem = format!("{field} is {text:?}; use a Kubernetes version such as 1.31.4");
     (!is_valid).then_some((field.to_owned(), problem))
 }
 

@@ -4,6 +4,7 @@
 use jiff::Timestamp;
 use nico_api::explanation::{Explanation, Level};
 use nico_api::labels;
+use nico_api::node_change::Drain;
 use serde::Serialize;
 
 use crate::detect::nico::reference;
@@ -31,12 +32,12 @@ pub struct Ongoing {
 pub fn of(world: &World) -> Vec<Ongoing> {
     let clusters = world.server.clusters.iter().filter_map(cluster);
     let nodes = world.nodes.iter().filter_map(|node| {
-        let since = node.metadata.annotation(labels::DRAINING_SINCE)?;
+        let since = Drain::in_annotations(&node.metadata.annotations)?.since;
         Some(Ongoing {
             object: node.reference(),
             layer: Layer::Nodes,
             message: "NICO has cordoned it for a change to its machine".to_owned(),
-            since: since.parse().ok(),
+            since: (since != Timestamp::UNIX_EPOCH).then_some(since),
         })
     });
     let configurations = world.configurations.iter().filter_map(configuration);

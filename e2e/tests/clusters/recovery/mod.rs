@@ -77,6 +77,17 @@ async fn kubeadm_is_restored_after_its_deletion() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "run it with ./scripts/test --long"]
+async fn k3s_is_restored_onto_empty_hosts_while_its_rollout_has_failed() -> Result<()> {
+    Cluster::run(
+        Kind::Simulated(K3s),
+        &["w-01"],
+        steps::restore_despite_a_bad_commit,
+    )
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn k3s_survives_each_loss() -> Result<()> {
     Cluster::run(Kind::Simulated(K3s), &["w-01"], async |cluster| {
         backups::refuse_bad_backups(cluster).await?;

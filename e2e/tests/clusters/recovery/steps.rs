@@ -7,6 +7,7 @@ use anyhow::{Context, Result, ensure};
 use kube::ResourceExt;
 use nico_api::condition;
 use nico_api::etcd_backup::Trigger;
+use nico_api::kubernetes_cluster::Phase;
 use nico_api::kubernetes_cluster::conditions::READY;
 use nico_e2e::eventually;
 use nico_sandbox::distribution::Distribution::K3s;
@@ -75,13 +76,7 @@ pub async fn recover(cluster: &mut Cluster<'_>) -> Result<()> {
 pub async fn restore_onto_empty_hosts(cluster: &mut Cluster<'_>) -> Result<()> {
     back_up(cluster, "on-empty-hosts").await?;
     let before = fidelity::objects(cluster).await?;
-    for name in cluster.control_plane.clone() {
-        block_in_place(|| anyhow::Ok(cluster.host(name)?.replace_disk()?))?;
-    }
-    for name in cluster.control_plane.clone() {
-        block_in_place(|| anyhow::Ok(cluster.host(name)?.power_on()?))?;
-        cluster.on(name, BY_HAND)?;
-    }
+    replace_disks(cluster)?;
     let asked = Instant::now();
     cluster.nico(&RESTORE).await?;
     ensure!(cluster.has("cp-01", "on-empty-hosts").await?);
@@ -254,4 +249,27 @@ pub async fn run_pods(cluster: &mut Cluster<'_>) -> Result<()> {
     ensure!(pods.contains("Running"), "{pods}");
     cluster.say("the worker runs Pods");
     Ok(())
+}
+
+fn replace_disks(cluster: &mut Cluster<'_>) -> Result<()> {
+    for name in cluster.control_plane.clone() {
+        block_in_place(|| anyhow::Ok(cluster.host(name)?.replace_disk()?))?;
+    }
+    for name in cluster.control_plane.clone() {
+        block_in_place(|| anyhow::Ok(cluster.host(name)?.power_on()?))?;
+        cluster.on(name, BY_HAND)?;
+    }
+    Ok(())
+}
+
+/// The empty hosts get the last good commit, and the rollout stays stopped.
+pub async fn restore_despite_a_bad_commit(cluster: &mut Cluster<'_>) -> Result<()> {
+    back_up(cluster, "kept").await?;
+    cluster.push("k3s.nix", "\nin\n{", "not Nix").await?;
+    cluster.wait_for_phase(Phase::Failed).await?;
+    replace_disks(cluster)?;
+    cluster.nico(&RESTORE).await?;
+    cluster.wait_for_members().await?;
+    cluster.expect("kept", "kept-later").await?;
+    cluster.wait_for_notice("failed to evaluate").await
 }

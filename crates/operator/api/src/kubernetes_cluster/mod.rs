@@ -1,5 +1,6 @@
 //! `KubernetesCluster`: a workload cluster that runs on Machines.
 
+mod causes;
 mod drain;
 mod gates;
 mod history;
@@ -13,6 +14,10 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 
 use crate::labels;
+pub use causes::{
+    Awaited, NodeProblem, Outage, OutageCause, RolloutFailure, UnhealthyNode, VersionChange,
+    VersionVerdict,
+};
 pub use drain::{Drain, DrainTimeoutPolicy, PodSelection};
 pub use gates::{Gate, GateJob, GateObjects};
 pub use history::{HistoryEntry, HistoryResult, Rollback};

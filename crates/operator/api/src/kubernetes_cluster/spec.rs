@@ -272,9 +272,13 @@ pub enum InstallMode {
 pub struct RolloutStrategy {
     /// Order in which the roles are updated. `Auto` updates the control plane first if the rollout
     /// upgrades Kubernetes, and the workers first otherwise. `WorkersFirst` and `ControlPlaneFirst`
-    /// set a fixed order.
+    /// set a fixed order. They also let a downgrade or a skipped minor version through, with a warning.
     #[serde(default)]
     pub order: RolloutOrder,
+    /// A Kubernetes version, such as `1.31.4`, that is rolled out although it is a downgrade or skips a
+    /// minor version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub allow_version: Option<String>,
     /// Maximum number of workers that can be unavailable at the same time: an integer of at least
     /// 1, or a percentage.
     #[serde(default = "default_max_unavailable")]
@@ -331,6 +335,7 @@ impl Default for RolloutStrategy {
     fn default() -> Self {
         Self {
             order: RolloutOrder::default(),
+            allow_version: None,
             max_unavailable_workers: default_max_unavailable(),
             drain: Drain::default(),
             node_ready_timeout: default_node_ready_timeout(),

@@ -7,6 +7,7 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::causes::{Awaited, Outage, RolloutFailure, UnhealthyNode, VersionChange};
 use super::history::{HistoryEntry, Rollback};
 use super::protection::PendingRemoval;
 use super::restart::{CertificateStatus, RestartStatus};
@@ -79,6 +80,12 @@ pub struct KubernetesClusterStatus {
     /// Blockers that currently delay updates, reboots, removals and joins.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub blockers: Vec<BlockerStatus>,
+    /// Machines whose Node is missing or not Ready.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unhealthy_nodes: Vec<UnhealthyNode>,
+    /// The cause of a condition with the reason `ClusterUnreachable` or `EtcdQuorumLost`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outage: Option<Outage>,
     /// Removals that wait for `nico approve`. No other change starts in the meantime.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pending_removals: Vec<PendingRemoval>,
@@ -119,6 +126,25 @@ pub struct BlockerStatus {
     pub reason: String,
     /// Human-readable explanation.
     pub message: String,
+    /// The phase that the change is in.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub phase: Option<crate::node_change::Phase>,
+    /// The thing that the change waits for, where `reason` leaves that open.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub awaits: Option<Awaited>,
+    /// Name of the gate that the change waits for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gate: Option<String>,
+    /// The explanation without the machine and its change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
+}
+
+impl BlockerStatus {
+    /// The text to show below a line that names the machine and its change.
+    pub fn cause(&self) -> &str {
+        self.cause.as_ref().unwrap_or(&self.message)
+    }
 }
 
 /// A change to a machine of a cluster.
@@ -283,6 +309,12 @@ pub struct RolloutStatus {
     /// Machines on which the rollout failed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failed: Vec<String>,
+    /// The failure that has stopped the rollout.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<RolloutFailure>,
+    /// A downgrade of Kubernetes, or a skipped minor version, that no user has confirmed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version_change: Option<VersionChange>,
     /// Time at which the rollout started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started_at: Option<Time>,

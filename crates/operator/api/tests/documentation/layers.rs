@@ -69,6 +69,30 @@ fn modules_import_only_from_lower_layers() {
 }
 
 #[test]
+fn the_directories_of_the_planner_import_one_way() {
+    const PLANNER: &Layers = &[
+        &["known"],
+        &["desired"],
+        &["permitted"],
+        &["done", "queries"],
+        &["reported"],
+        &["exports"],
+    ];
+    let root = crates()["cluster-plan"].join("src/plan");
+    let mut wrong = Vec::new();
+    for file in source_files(&root) {
+        let text = fs::read_to_string(&file).expect("the file is readable");
+        // The planner is treated as a crate of its own.
+        let text = text
+            .replace("crate::", "outside::")
+            .replace("outside::plan::", "crate::");
+        let path = file.strip_prefix(&root).expect("it is below the root");
+        wrong.extend(upward_imports(PLANNER, path, &text));
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
 fn an_import_from_a_higher_layer_is_detected_in_any_syntax() {
     for (path, text, expected) in [
         ("load/mod.rs", "use crate::rules::Rule;", Some("rules")),

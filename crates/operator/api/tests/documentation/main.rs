@@ -1,6 +1,7 @@
 //! Checks the documentation: links resolve, troubleshooting covers exactly the reasons that exist,
 //! and the module layers match the architecture.
 
+mod boundaries;
 mod imports;
 mod layers;
 mod links;

@@ -1,28 +1,6 @@
-//! The reasons for a rollback, for the deletion of a Node, and for the renewal of a kubeconfig.
+//! The reasons for the deletion of a Node, and for the renewal of a kubeconfig.
 
 use std::fmt;
-
-use nico_api::names::MachineName;
-use serde::{Deserialize, Serialize};
-
-/// The failure of a rollout on one machine.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Failure {
-    /// The hash of the rollout: [`crate::plan::rollout::RolloutInput::attempt`].
-    pub attempt: String,
-    /// The step that failed: a step of applying the configuration, `Drain`, `NodeReady`, `PodStart` or `Gate`.
-    pub step: String,
-    /// The error message.
-    pub message: String,
-}
-
-impl Failure {
-    /// Describes the failure for a status message.
-    pub fn describe(&self, machine: &MachineName) -> String {
-        format!("{machine} failed at {}: {}", self.step, self.message)
-    }
-}
 
 /// The reason for deleting a Node. The text is worded to follow the machine's name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,6 +6,8 @@ use k8s_openapi::jiff::Timestamp;
 
 use crate::contact::{RECOVERY_GRACE_PERIOD, UNREACHABLE_TIMEOUT};
 
+pub use nico_api::node_change::Drain;
+
 use super::DrainedPod;
 
 /// The state of the workload cluster, as its API server reports it.
@@ -216,15 +218,4 @@ pub struct Node {
     pub is_deleted: bool,
     /// The drain that this controller started, if any.
     pub drain: Option<Drain>,
-}
-
-/// A drain that this controller started.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Drain {
-    /// The start time.
-    pub since: Timestamp,
-    /// The hash of the rollout that started the drain.
-    pub attempt: String,
-    /// Whether this controller cordoned the Node; false if it was already cordoned.
-    pub cordoned: bool,
 }

@@ -4,6 +4,7 @@
 //! The controller runs the queries and adds the results to the snapshot; it makes no decisions itself.
 
 mod kubeconfig;
+mod lost_kubeconfig;
 mod substitute;
 
 use std::sync::Arc;
@@ -13,36 +14,40 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::{BlockerStatus, Change};
 use nico_api::names::MachineName;
+use nico_api::node_change::NodeChange;
 use nico_api::reason::{BlockerClass, BlockerReason};
 use nico_api::{Machine, MachineOperation, NixosConfiguration, labels};
 use nico_distribution::{Distribution, Inspection};
 
+use super::known::place::role_of;
 use crate::observed::{Claim, Node, Observed, Workload};
 use crate::role::Role;
 
-use super::annotations::RolloutAnnotations;
-use super::approval::removals_to_check;
-use super::disruptive_operation::Operation;
-use super::inventory::{Inventory, MachineView};
-use super::join::is_join;
-use super::leaving::leaving;
-use super::readiness::ConfigurationState;
-use super::{deletion, readiness, restart, selection};
+use super::desired::leaving::leaving;
+use super::desired::{restart, selection};
+use super::known::disruptive_operation::Operation;
+use super::known::inventory::{Inventory, MachineView};
+use super::known::join::is_join;
+use super::known::readiness;
+use super::known::readiness::ConfigurationState;
+use super::permitted::approval::removals_to_check;
 
-pub use super::adoption::configurations_to_evaluate;
-pub use super::lost_kubeconfig::without_kubeconfig;
-pub use super::takeover::hosts_to_survey;
+pub use super::desired::adoption::configurations_to_evaluate;
+pub use super::desired::takeover::hosts_to_survey;
 pub use kubeconfig::{
     KubeconfigQuery, first_kubeconfig, kubeconfig_sources, replacement_kubeconfig,
 };
+pub use lost_kubeconfig::without_kubeconfig;
 pub use substitute::substitute_api_server;
 
 /// Whether an update, join, removal, restart or disruptive operation is pending or in progress. If so, the controller
 /// reads Pods and etcd members from the workload cluster in addition to its Nodes.
 pub fn is_rollout_in_progress(observed: &Observed, now: Timestamp) -> bool {
     let changes = |configuration: &NixosConfiguration| {
-        configuration.spec.hold
-            || RolloutAnnotations::of(configuration) != RolloutAnnotations::default()
+        configuration.spec.hold || {
+            let record = NodeChange::of(configuration);
+            record.changing_since.is_some() || record.has_records()
+        }
     };
     let inventory = Inventory::of(observed);
     let selection = selection::select(&inventory);
@@ -79,7 +84,7 @@ pub fn may_need_approval(observed: &Observed) -> bool {
 fn is_open(operation: &MachineOperation) -> bool {
     Operation::of(operation).is_some_and(|operation| {
         operation.finished_at.is_none()
-            || operation.is_approved && !operation.health_check.has_passed()
+            || operation.is_approved() && !operation.record.health_check.has_passed()
             || operation.awaits_gates()
     })
 }
@@ -95,7 +100,7 @@ pub fn gate_round(observed: &Observed) -> Option<String> {
     let mut blockers = observed.cluster.status.iter().flat_map(|it| &it.blockers);
     blockers.find(|it| is_for_gate(it) && observed.other_server().is_none())?;
     let configurations = observed.configurations.values().map(|it| {
-        let check = RolloutAnnotations::without_previous(it).health_check;
+        let check = NodeChange::without_previous(it).health_check;
         (
             it.uid(),
             it.metadata.generation,
@@ -112,7 +117,7 @@ pub fn gate_round(observed: &Observed) -> Option<String> {
         (
             it.uid,
             it.finished_at,
-            it.health_check.gates.and_then(|it| it.began),
+            it.record.health_check.gates.and_then(|it| it.began),
         )
     });
     let request = observed.cluster.annotations().get(labels::RECONCILE_AT);
@@ -127,7 +132,7 @@ pub fn gate_round(observed: &Observed) -> Option<String> {
 /// machine that has an etcd member. Empty until the first control plane node has been configured.
 pub fn hosts_to_inspect(observed: &Observed) -> Vec<MachineName> {
     let is_running = |configuration: &NixosConfiguration| {
-        deletion::role_of(configuration) == Role::ControlPlane && readiness::has_run(configuration)
+        role_of(configuration) == Role::ControlPlane && readiness::has_run(configuration)
     };
     let exists = observed.cluster.spec.adopted || observed.has_responded();
     if !exists && !observed.configurations.values().any(is_running) {
@@ -175,7 +180,7 @@ pub fn workers_to_inspect(observed: &Observed, now: Timestamp) -> Vec<MachineNam
     let is_inspected = |view: &MachineView<'_>| {
         let is_changing = view.configuration.is_some_and(|configuration| {
             configuration.spec.hold
-                || RolloutAnnotations::of(configuration)
+                || NodeChange::without_previous(configuration)
                     .changing_since
                     .is_some()
         });
@@ -266,7 +271,7 @@ pub fn machines_to_examine(observed: &Observed) -> Vec<Subject> {
     let inventory = Inventory::of(observed);
     let is_examined = |view: &MachineView<'_>| {
         view.configuration.is_some_and(|configuration| {
-            let annotations = RolloutAnnotations::of(configuration);
+            let annotations = NodeChange::without_previous(configuration);
             let check = annotations
                 .changing_since
                 .map(|_| &annotations.health_check);
@@ -285,8 +290,8 @@ pub fn machines_to_examine(observed: &Observed) -> Vec<Subject> {
         let mut operations = view.operations.iter().copied().filter_map(Operation::of);
         operations.any(|it| {
             it.finished_at.is_some()
-                && it.health_check.before.is_some()
-                && !it.health_check.has_passed()
+                && it.record.health_check.before.is_some()
+                && !it.record.health_check.has_passed()
         }) && blockers
             .any(|it| it.machine.as_deref() == Some(name.as_str()) && it.change == Change::Reboot)
     };

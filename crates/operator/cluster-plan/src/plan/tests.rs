@@ -2,6 +2,7 @@
 
 mod adoption;
 mod boot;
+mod failures;
 mod outages;
 mod protection;
 mod renaming;
@@ -9,16 +10,15 @@ mod restore;
 mod rollback;
 mod secrets;
 
-use nico_api::condition;
 use nico_api::kubernetes_cluster::{Phase, conditions as kind};
+use nico_api::{condition, labels};
 
 use super::Intervals;
-use super::topology::without_join;
+use super::known::topology::without_join;
 use crate::action::Action;
 use crate::fixtures::{World, at, by_label, name, named, reachable};
 use crate::observed::{KubeconfigState, Node, OwnedSecret, Problem, Source};
 use kube::ResourceExt;
-use nico_api::labels;
 use nico_api::reason::ClusterReason;
 
 fn action_names(world: &World) -> Vec<String> {
@@ -277,76 +277,6 @@ fn during_a_rollout_the_cluster_is_not_ready_but_keeps_its_phase() {
     let status = world.plan().status;
     assert_eq!(status.rollout.unwrap().current, ["w-01"]);
     assert_eq!(status.phase, Some(Phase::Ready));
-}
-
-#[test]
-fn a_failed_node_is_rolled_back_and_a_retry_or_a_new_commit_resumes_the_rollout() {
-    let mut world = home().applied().with_secrets();
-    push(&mut world, "b");
-    world.step();
-    world.apply_all();
-    assert_eq!(action_names(&world), ["update w-01"]);
-    world.step();
-    world.report_not_ready("w-01", "ActivationFailed", "exit status 4");
-    assert_eq!(action_names(&world), ["roll back w-01"]);
-    world.step();
-    let spec = &world.configuration("w-01").spec;
-    assert_eq!(
-        (spec.reference.as_str(), spec.hold),
-        (&*"a".repeat(40), false)
-    );
-    world.apply_all();
-    assert_eq!(action_names(&world), ["complete w-01"]);
-    world.step();
-    assert_eq!(
-        action_names(&world),
-        [""; 0],
-        "the other machines are not changed"
-    );
-    let (_, reason, message) = condition(&world, kind::ROLLING_OUT);
-    assert_eq!(reason, "NodeFailed");
-    assert!(
-        message.contains("w-01 failed at Apply: ActivationFailed: exit status 4"),
-        "{message}"
-    );
-    assert_eq!(world.plan().status.phase, Some(Phase::Failed));
-
-    let mut again = world.clone();
-    let request = labels::RECONCILE_AT.to_owned();
-    again
-        .observed
-        .cluster
-        .annotations_mut()
-        .insert(request, "now".to_owned());
-    assert_eq!(action_names(&again), ["stage w-01"]);
-
-    push(&mut world, "c");
-    run(&mut world);
-    assert_eq!(
-        world.plan().status.revision.unwrap().short_commit,
-        "ccccccc"
-    );
-}
-
-#[test]
-fn reverting_to_the_old_commit_finishes_a_failed_rollout() {
-    let mut world = home().applied();
-    push(&mut world, "b");
-    world.step();
-    world.apply_all();
-    world.step();
-    world.report_not_ready("w-01", "RolledBack", "not confirmed in time");
-    world.step();
-    push(&mut world, "a");
-    run(&mut world);
-    assert_eq!(condition(&world, kind::ROLLING_OUT).1, "Finished");
-    assert!(
-        world
-            .observed
-            .configurations
-            .values()
-            .all(|it| !it.spec.hold)
-    );
 }
 
 #[test]

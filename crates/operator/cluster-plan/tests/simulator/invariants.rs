@@ -28,11 +28,11 @@ use std::sync::Arc;
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::{Change, KubernetesClusterStatus, Phase, conditions as kind};
 use nico_api::names::MachineName;
+use nico_api::node_change::NodeChange;
 use nico_api::{Machine, NixosConfiguration, condition, labels};
 use nico_cluster_plan::action::Action;
 use nico_cluster_plan::observed::{Node, Observed, Source, Workload};
 use nico_cluster_plan::plan::Plan;
-use nico_cluster_plan::plan::annotations::RolloutAnnotations;
 use nico_cluster_plan::plan::configuration::is_same_revision;
 use nico_cluster_plan::plan::readiness::has_run;
 use nico_cluster_plan::role::Role;
@@ -244,9 +244,7 @@ pub(crate) fn of_plan(
         .iter()
         .map(|configuration| Activation {
             role: role(configuration),
-            is_in_progress: RolloutAnnotations::of(configuration)
-                .changing_since
-                .is_some(),
+            is_in_progress: NodeChange::of(configuration).changing_since.is_some(),
             node: nodes
                 .iter()
                 .find(|node| node.name == configuration.spec.machine_ref.name),
@@ -406,7 +404,7 @@ fn workers(
             })
             // Without a Node or a record of having run, the machine is indistinguishable from a new one.
             && (has_run(configuration) || nodes.iter().any(|node| node.name == *machine))
-            && RolloutAnnotations::of(configuration).changing_since.is_none()
+            && NodeChange::of(configuration).changing_since.is_none()
             && !nodes.iter().any(|node| node.name == *machine && node.ready)
     };
     let members = members(observed, plan);
@@ -438,10 +436,10 @@ fn members<'a>(observed: &'a Observed, plan: &Plan) -> Vec<&'a NixosConfiguratio
 
 /// Whether the machine already runs the desired spec, because the spec that is staged on it was never activated.
 fn runs_already(existing: &NixosConfiguration, desired: &NixosConfiguration) -> bool {
-    let annotations = RolloutAnnotations::of(existing);
+    let annotations = NodeChange::of(existing);
     let runs = annotations.previous();
     annotations.changing_since.is_none()
-        && RolloutAnnotations::of(desired).changing_since.is_none()
+        && NodeChange::of(desired).changing_since.is_none()
         && runs.is_some_and(|runs| is_same_revision(&runs, &desired.spec))
 }
 
@@ -459,12 +457,8 @@ fn changing(world: &World, number: usize, members: &[&NixosConfiguration], desir
         .iter()
         .filter(|configuration| role(configuration) == desired && !configuration.spec.hold)
         .filter(|configuration| has_joined(world, number, configuration))
-        .filter(|configuration| {
-            RolloutAnnotations::of(configuration)
-                .changing_since
-                .is_some()
-        })
-        .filter(|configuration| RolloutAnnotations::of(configuration).failure.is_none())
+        .filter(|configuration| NodeChange::of(configuration).changing_since.is_some())
+        .filter(|configuration| NodeChange::of(configuration).failure.is_none())
         .filter(|configuration| world.hosts[&machine_of(configuration)].join == Join::Done)
         .count()
 }

@@ -6,11 +6,11 @@ use std::rc::Rc;
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::KubernetesClusterStatus;
 use nico_api::names::MachineName;
+use nico_api::node_change::NodeChange;
 use nico_api::{MachineOperation, NixosConfiguration, labels};
 use nico_cluster_plan::action::Action;
 use nico_cluster_plan::contact::Contact;
 use nico_cluster_plan::observed::{Drain, KubeconfigState, Node};
-use nico_cluster_plan::plan::annotations::RolloutAnnotations;
 use nico_cluster_plan::plan::{self, Intervals};
 use nico_cluster_plan::role::Role;
 
@@ -409,9 +409,7 @@ fn disrupted_by(action: &Action) -> Option<MachineName> {
         | Action::UpdateConfiguration(configuration)
         | Action::RollBackConfiguration { configuration, .. } => Some(machine_of(configuration)),
         // This has passed the check again, and continues an update.
-        Action::UpdateJoinTarget(it) => RolloutAnnotations::of(it)
-            .changing_since
-            .map(|_| machine_of(it)),
+        Action::UpdateJoinTarget(it) => NodeChange::of(it).changing_since.map(|_| machine_of(it)),
         Action::DeleteConfiguration { machine, .. } | Action::DeleteNode { machine, .. } => {
             Some(machine.clone())
         }
@@ -442,7 +440,7 @@ fn short(action: &Action) -> String {
             format!(
                 "health of {}: {:?}",
                 it.name_any(),
-                RolloutAnnotations::of(it).health_check.phase
+                NodeChange::of(it).health_check.phase
             )
         }
         Action::RemoveEtcdMember { operation, member } => {

@@ -2,6 +2,8 @@
 
 mod credentials;
 mod deletions;
+mod phases;
+mod rare;
 mod repairs;
 mod upkeep;
 

@@ -3,7 +3,7 @@
 use k8s_openapi::api::core::v1::Node;
 use k8s_openapi::jiff::Timestamp;
 use kube::Api;
-use nico_api::labels;
+use nico_api::node_change::Drain;
 use serde_json::{Value, json};
 
 use super::requests::patch_if_exists;
@@ -17,20 +17,20 @@ impl Executor<'_> {
         attempt: &str,
         cordon: bool,
     ) -> Result<(), ExecuteError> {
-        let mut patch = json!({"metadata": {"annotations": {
-            labels::DRAINING_SINCE: since.to_string(), labels::DRAINING_FOR: attempt,
-        }}});
+        let drain = Drain {
+            since,
+            attempt: attempt.to_owned(),
+            cordoned: cordon,
+        };
+        let mut patch = json!({"metadata": {"annotations": Drain::patch(Some(&drain))}});
         if cordon {
-            patch["metadata"]["annotations"][labels::CORDONED] = json!("true");
             patch["spec"] = json!({"unschedulable": true});
         }
         self.patch_node(node, &patch).await
     }
 
     pub(super) async fn restore(&self, node: &str, uncordon: bool) -> Result<(), ExecuteError> {
-        let mut patch = json!({"metadata": {"annotations": {
-            labels::DRAINING_SINCE: null, labels::DRAINING_FOR: null, labels::CORDONED: null,
-        }}});
+        let mut patch = json!({"metadata": {"annotations": Drain::patch(None)}});
         if uncordon {
             patch["spec"] = json!({"unschedulable": null});
         }

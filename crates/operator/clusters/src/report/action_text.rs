@@ -3,15 +3,14 @@
 
 use kube::ResourceExt;
 use nico_api::names::MachineName;
+use nico_api::node_change::NodeChange;
 use nico_api::{NixosConfiguration, NixosConfigurationSpec};
 
 use crate::action::{Action, Description, NodeRemoval};
 use crate::observed::Observed;
-use crate::plan::Assessment;
-use crate::plan::annotations::RolloutAnnotations;
 use crate::plan::configuration::references_secret_directly;
-use crate::plan::drift;
 use crate::plan::rollout::{Move, State};
+use crate::plan::{Assessment, drift};
 use crate::role::Role;
 
 use super::plan_report::{OrderReport, StepReport};
@@ -162,7 +161,7 @@ impl Explainer<'_> {
         let Some(existing) = existing else {
             return format!("{machine} has no configuration");
         };
-        let previous = RolloutAnnotations::of(existing).previous();
+        let previous = NodeChange::of(existing).previous();
         let current = previous
             .as_ref()
             .filter(|_| existing.spec.hold)

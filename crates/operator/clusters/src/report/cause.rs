@@ -2,9 +2,6 @@
 
 use nico_terminal::text::abridge;
 
-/// The starts of the messages whose first line says only that Nix has failed, and may give advice.
-const NIX_TASKS: [&str; 2] = ["cannot evaluate the flake output ", "cannot build "];
-
 /// The lines that every activation prints.
 const PROGRESS: [&str; 2] = ["activating the configuration...", "setting up /etc..."];
 
@@ -36,16 +33,13 @@ impl Cause {
             let line = line.trim_start();
             !line.is_empty() && !line.starts_with('>') && !line.starts_with("(use '--show-trace'")
         }));
-        let task = NIX_TASKS.iter().find_map(|it| first.split_once(it));
-        let mut cause = task
-            .and_then(|(_, task)| Self::of_nix(task, &rest))
-            .unwrap_or_else(|| Self::of_other(first, &rest));
+        let mut cause = Self::of_nix(first, &rest).unwrap_or_else(|| Self::of_other(first, &rest));
         cause.headline = without_store_paths(&cause.headline);
         cause.details.truncate(MAX_LINES);
         cause
     }
 
-    /// `task` is the flake output or the derivation, followed by any advice and by the exit status.
+    /// Finds an error in the format of Nix. Of the line about the `task`, only advice in parentheses is kept.
     fn of_nix(task: &str, lines: &[&str]) -> Option<Self> {
         // Newer versions of Nix print the trace first, under an `error:` of its own.
         let start = (lines.iter()).rposition(|it| it.trim_start().starts_with("error:"))?;
@@ -63,8 +57,10 @@ impl Cause {
             .iter()
             .filter_map(|it| it.trim().strip_prefix("- In `"));
         let location = position.or_else(|| definitions.next()?.split('\'').next());
-        let task = task.rsplit_once(": nix").map_or("", |(task, _)| task);
-        let advice = task.split_once(' ').map(|(_, advice)| advice);
+        let advice = task
+            .find('(')
+            .zip(task.rfind(')'))
+            .and_then(|(start, end)| task.get(start..=end));
         Some(Self {
             headline: headline.trim_end_matches(" Definition values:").to_owned(),
             location: location.map(str::to_owned),
@@ -74,7 +70,7 @@ impl Cause {
 
     fn of_other(first: &str, lines: &[&str]) -> Self {
         let mut details = Vec::from_iter(lines.iter().map(|it| (*it).to_owned()));
-        let mut headline = in_short(first.trim_end_matches(':'));
+        let mut headline = first.trim_end_matches(':').to_owned();
         // A colon introduces the output of a program.
         let error = details.iter().rposition(|it| is_error(it));
         if let Some(index) = error.filter(|_| first.ends_with(':')) {
@@ -147,20 +143,6 @@ fn is_error(line: &str) -> bool {
     ];
     let line = line.to_lowercase();
     WORDS.iter().any(|word| line.contains(word))
-}
-
-/// Drops the part of an activation's failure that is the same for all of them.
-fn in_short(line: &str) -> String {
-    let rolled_back = line.split_once(" to its previous system: ");
-    let line = rolled_back.map_or(line, |(_, cause)| cause);
-    let units = line.strip_prefix("units failed after the activation: ");
-    match units.and_then(|it| it.split_once(" (switch-to-configuration ")) {
-        Some((units, rest)) => {
-            let rest = rest.split_once(')').map_or("", |(_, rest)| rest);
-            format!("{units} failed{rest}")
-        }
-        None => line.to_owned(),
-    }
 }
 
 /// Makes the paths of a flake's files relative. The copy in the store differs from machine to machine.

@@ -1,26 +1,27 @@
 //! Explains the state of a cluster for all views. Performs no I/O.
 //!
-//! This file words the activity of the cluster and whether it serves. The notices come from [`failures`] of
-//! machines, from the cluster's [`conditions`], from the [`requests`] of users and of Git, from [`etcd`], from
-//! [`restarts`], from the [`protection`] of data, and from the [`waits`] that the spec asks for.
+//! This file words the activity of the cluster and whether it serves. [`ranking`] collects the notices from the other
+//! modules. They decide by reasons and fields, and only quote messages.
 
 mod conditions;
 mod etcd;
 mod failures;
+mod grouping;
+mod hosts;
 mod protection;
+mod ranking;
 mod requests;
 mod restarts;
 mod waits;
-
-use std::cmp::Reverse;
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::KubernetesCluster;
 use nico_api::explanation::{Explanation, Level, Notice};
 use nico_api::kubernetes_cluster::Phase;
+use nico_api::kubernetes_cluster::conditions::{CONTROL_PLANE_READY, DATA_PLANE_READY, READY};
 use nico_api::reason::{BlockerClass, ClusterReason};
 
-pub use failures::advice;
+pub use hosts::advice;
 
 use super::cause::Cause;
 use super::lane::{Lane, Stage, Status};
@@ -40,26 +41,7 @@ pub(super) struct Subject<'a> {
 
 impl Subject<'_> {
     pub(super) fn explain(&self) -> Explanation {
-        let mut notices = failures::of_changes(self);
-        notices.extend(failures::of_nodes(self));
-        // An outage comes before its consequences.
-        notices.splice(..0, conditions::notices(self, &notices));
-        notices.extend(protection::notices(self));
-        notices.extend(requests::notices(self));
-        notices.extend(restarts::notices(self));
-        notices.extend(waits::notices(self));
-        notices.splice(..0, etcd::space(self));
-        notices.sort_by_key(|it| Reverse(it.level));
-        if let Some(notice) = protection::other_server(self).or_else(|| etcd::restore(self)) {
-            notices = vec![notice];
-        } else if let Some(missing) = etcd::missing_members(self) {
-            let is_repeated = |it: &Notice| {
-                it.reason == ClusterReason::NodesNotReady.as_str()
-                    && it.machines.iter().all(|it| missing.machines.contains(it))
-            };
-            notices.retain(|it| !is_repeated(it));
-            notices.insert(0, missing);
-        }
+        let notices = ranking::notices(self);
         let (ready, total) = self.report.nodes();
         Explanation {
             namespace: self.report.namespace.clone(),
@@ -82,11 +64,12 @@ impl Subject<'_> {
         self.report.phase == Some(Phase::Deleting)
     }
 
-    /// Returns the condition with this reason and the shortest message. The others only add to it.
+    /// Returns the most specific condition with this reason. The summaries only add to its message.
     fn concern(&self, reason: ClusterReason) -> Option<&Concern> {
+        let summaries = [CONTROL_PLANE_READY, DATA_PLANE_READY, READY];
         let concerns = self.report.waits_for.iter();
         let concerns = concerns.filter(|it| it.reason == reason.as_str());
-        concerns.min_by_key(|it| it.message.len())
+        concerns.min_by_key(|it| summaries.iter().position(|kind| *kind == it.condition))
     }
 
     /// Returns a `nico` command line about the object `name`, in backticks.

@@ -3,15 +3,14 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use nico_api::nixos_configuration::conditions::{BUILT, COPIED, EVALUATED, STALLED};
-use nico_api::nixos_configuration::{Attempt, Outcome, Step};
+use nico_api::nixos_configuration::{Attempt, Outcome, Reboot, Step};
+use nico_api::node_change::health_check::Phase;
+use nico_api::node_change::{Durations, FailedStep, NodeChange};
 use nico_api::reason::{ClusterReason, ConfigurationReason};
 use nico_api::{NixosConfiguration, condition};
 
 use super::machine_state::{MachineState, ready_condition};
 use super::status::MachineReport;
-use crate::plan::annotations::RolloutAnnotations;
-use crate::plan::durations::Durations;
-use crate::plan::health_check::Phase;
 
 /// The steps that a machine takes in a rollout, in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -42,6 +41,8 @@ pub(super) struct Failure {
     pub(super) reason: String,
     pub(super) message: String,
     pub(super) commit: String,
+    /// Whether the host went down, so that the commit may not be at fault.
+    pub(super) is_interrupted: bool,
     pub(super) since: Option<Time>,
 }
 
@@ -92,35 +93,35 @@ impl Stage {
     }
 
     fn of(step: Option<Step>) -> Self {
-        match step {
-            None | Some(Step::Source | Step::Files | Step::Evaluate) => Self::Evaluate,
-            Some(Step::Build) => Self::Build,
-            Some(Step::Copy | Step::Install) => Self::Copy,
-            Some(Step::Activate | Step::Confirm | Step::Record) => Self::Activate,
-        }
+        step.map_or(Self::Evaluate, |it| Self::of_failure(it.into()))
     }
 
-    /// Parses the step of a rollout's failure.
-    fn of_failure(step: &str) -> Self {
+    fn of_failure(step: FailedStep) -> Self {
         match step {
-            "Drain" => Self::Drain,
-            "NodeReady" | "PodStart" | "Gate" => Self::Verify,
-            _ => serde_json::from_value(step.into()).map_or(Self::Activate, Self::of),
+            FailedStep::Source | FailedStep::Files | FailedStep::Evaluate => Self::Evaluate,
+            FailedStep::Build => Self::Build,
+            FailedStep::Copy | FailedStep::Install => Self::Copy,
+            FailedStep::Drain => Self::Drain,
+            FailedStep::Apply | FailedStep::Activate | FailedStep::Confirm | FailedStep::Record => {
+                Self::Activate
+            }
+            FailedStep::NodeReady | FailedStep::Gate | FailedStep::PodStart => Self::Verify,
         }
     }
 }
 
 impl Failure {
     /// The failure that stopped the rollout of `target`.
-    fn recorded(annotations: &RolloutAnnotations, target: &str) -> Option<Self> {
+    fn recorded(annotations: &NodeChange, target: &str) -> Option<Self> {
         let failure = annotations.failure.as_ref()?;
-        let (reason, message) = (failure.message.split_once(": "))
-            .filter(|(reason, _)| ConfigurationReason::parse(reason).is_some())
-            .unwrap_or((ClusterReason::NodeFailed.as_str(), &failure.message));
         Some(Self {
-            stage: Stage::of_failure(&failure.step),
-            reason: reason.to_owned(),
-            message: message.to_owned(),
+            stage: Stage::of_failure(failure.step),
+            reason: failure
+                .reason
+                .clone()
+                .unwrap_or_else(|| ClusterReason::NodeFailed.to_string()),
+            message: failure.message.clone(),
+            is_interrupted: failure.interrupted,
             commit: target.to_owned(),
             since: annotations.changing_since.map(Time),
         })
@@ -139,6 +140,7 @@ impl Failure {
             stage: Stage::of(attempt.and_then(|it| it.step)),
             reason: ready.reason.clone(),
             message: super::activity::details(configuration, &ready.message),
+            is_interrupted: attempt.is_some_and(|it| it.reboot == Some(Reboot::Unexpected)),
             commit: configuration.spec.reference.clone(),
             // The condition may have been false since the failure of an earlier commit.
             since: attempt
@@ -155,7 +157,7 @@ impl<'a> Lane<'a> {
         configuration: Option<&'a NixosConfiguration>,
         target: &str,
     ) -> Self {
-        let annotations = configuration.map(RolloutAnnotations::without_previous);
+        let annotations = configuration.map(NodeChange::without_previous);
         let annotations = annotations.unwrap_or_default();
         let ready = configuration.and_then(ready_condition);
         let is_applied = ready.is_some_and(|it| it.status == "True");
@@ -259,19 +261,22 @@ impl<'a> Lane<'a> {
     }
 
     fn durations(&self) -> Option<Durations> {
-        self.attempt.and(self.configuration).map(Durations::of)
+        self.attempt
+            .and(self.configuration)
+            .map(|it| NodeChange::without_previous(it).durations)
     }
 
     /// Returns the finished part and the whole of a running build or copy.
     pub fn fraction(&self) -> Option<(i64, i64)> {
-        let progress = self.progress?;
-        if let Some((percent, _)) = progress.split_once("% of ") {
-            return Some((percent.rsplit(' ').next()?.parse().ok()?, 100));
-        }
-        let (started, total) = progress.rsplit_once(", ")?.1.split_once(" of ")?;
-        Some((
-            started.parse::<i64>().ok()?.saturating_sub(1),
-            total.parse().ok()?,
-        ))
+        self.progress
+            .and(
+                self.configuration?
+                    .status
+                    .as_ref()?
+                    .last_attempt
+                    .as_ref()?
+                    .percent,
+            )
+            .zip(Some(100))
     }
 }

@@ -2,19 +2,18 @@
 //! I/O.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
-use nico_api::condition;
 use nico_api::kubernetes_cluster::conditions::NODES_HEALTHY;
 use nico_api::kubernetes_cluster::{BlockerStatus, Change, KubernetesClusterStatus};
 use nico_api::machine::conditions::REACHABLE;
 use nico_api::nixos_configuration::conditions::READY;
+use nico_api::node_change::NodeChange;
 use nico_api::reason::BlockerReason::JoinFailed;
 use nico_api::reason::ClusterReason;
-use nico_api::{Machine, NixosConfiguration};
+use nico_api::{Machine, NixosConfiguration, condition};
 use nico_terminal::tree::Tone;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::plan::annotations::RolloutAnnotations;
 use crate::plan::drift;
 use crate::plan::readiness::{ConfigurationState, configuration_state};
 
@@ -170,7 +169,7 @@ fn state_of(inputs: &MachineInputs<'_>) -> (MachineState, Option<Time>) {
         };
         return (state, None);
     };
-    let annotations = RolloutAnnotations::without_previous(configuration);
+    let annotations = NodeChange::without_previous(configuration);
     let transitioned_at =
         ready_condition(configuration).map(|ready| ready.last_transition_time.clone());
     if let Some(deleted) = &configuration.metadata.deletion_timestamp
@@ -242,8 +241,8 @@ fn has_no_node(inputs: &MachineInputs<'_>) -> bool {
 }
 
 fn failure_of(inputs: &MachineInputs<'_>) -> Option<String> {
-    let failure = RolloutAnnotations::without_previous(inputs.configuration?).failure?;
-    Some(format!("{}: {}", failure.step, failure.message))
+    let failure = NodeChange::without_previous(inputs.configuration?).failure?;
+    Some(failure.to_string())
 }
 
 /// Returns a configuration's `Ready` condition, if the status describes the current generation.

@@ -1,9 +1,9 @@
 //! The Events of performed actions.
 
+use nico_api::node_change::NodeChange;
 use nico_runtime::events::{Event, EventKind};
 
 use crate::action::{Action, NodeRemoval};
-use crate::plan::annotations::RolloutAnnotations;
 
 use super::warning;
 
@@ -61,7 +61,7 @@ pub fn of_action(action: &Action) -> Option<Event> {
                 "updating Machine {} to {}{}",
                 configuration.spec.machine_ref.name,
                 configuration.spec.reference,
-                match RolloutAnnotations::of(configuration).is_repair() {
+                match NodeChange::of(configuration).is_repair() {
                     true =>
                         " as a repair, which need not wait for a drain, because it is not healthy",
                     false => "",
@@ -73,7 +73,7 @@ pub fn of_action(action: &Action) -> Option<Event> {
                 &configuration.spec.machine_ref.name,
                 &configuration.spec.reference,
             );
-            match RolloutAnnotations::of(configuration).failure {
+            match NodeChange::of(configuration).failure {
                 None => normal(
                     "NodeUpdated",
                     "Reconcile",

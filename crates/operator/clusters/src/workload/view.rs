@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::{Node as KubernetesNode, NodeCondition, Secret};
 use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
-use nico_api::labels::{CORDONED, DRAINING_FOR, DRAINING_SINCE};
+
 use nico_distribution::Distribution;
 
 use crate::observed::{Drain, Node, View};
@@ -84,7 +84,7 @@ fn summary(node: &KubernetesNode) -> Node {
     let repels = |effect: &str| matches!(effect, "NoSchedule" | "NoExecute");
     // Kubernetes taints a Node while it is cordoned or down. Those taints are temporary.
     let is_permanent = |key: &str| !key.starts_with("node.kubernetes.io/");
-    let drain = node.annotations().get(DRAINING_SINCE);
+
     Node {
         name: node.name_any(),
         uid: node.uid().unwrap_or_default(),
@@ -116,17 +116,7 @@ fn summary(node: &KubernetesNode) -> Node {
             .filter(|id| !id.is_empty()),
         lease: None,
         is_deleted: node.metadata.deletion_timestamp.is_some(),
-        drain: drain
-            .and_then(|since| since.parse().ok())
-            .map(|since| Drain {
-                since,
-                attempt: node
-                    .annotations()
-                    .get(DRAINING_FOR)
-                    .cloned()
-                    .unwrap_or_default(),
-                cordoned: node.annotations().get(CORDONED).map(String::as_str) == Some("true"),
-            }),
+        drain: Drain::in_annotations(node.annotations()),
     }
 }
 
@@ -156,6 +146,7 @@ async fn not_ready(client: &Client) -> Result<Option<String>, kube::Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use nico_api::labels::{CORDONED, DRAINING_FOR, DRAINING_SINCE};
     use serde_json::{Value, json};
 
     fn node(node: Value) -> Node {

@@ -80,7 +80,7 @@ async fn skipping_a_minor_version_is_refused_until_the_order_is_set_explicitly()
         .await;
     for fragment in [
         "cp-01 would be upgraded from Kubernetes 1.31.4 to 1.33.0, which is more than one minor version",
-        "set rollout.order explicitly",
+        "set `rollout.allowVersion: 1.33.0`",
     ] {
         assert!(message.contains(fragment), "{message}");
     }

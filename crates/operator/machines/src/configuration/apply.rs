@@ -28,7 +28,8 @@ use nico_api::labels::{
     CLUSTER, CONFIGURATION_CONTROLLER, FORCE_REMOVE, PAUSED, REMOVAL_APPROVED, RESTORED,
 };
 use nico_api::names::StorePath;
-use nico_api::nixos_configuration::{StagedSystem, Step};
+use nico_api::nixos_configuration::{Reboot, StagedSystem, Step};
+use nico_api::node_change::NodeChange;
 use nico_process::Redactor;
 use nico_runtime::category::{Categorized, Category};
 use nico_runtime::causes::chain;
@@ -44,7 +45,7 @@ use super::exposure::exposure_warning;
 use super::host_errors;
 use super::install::Installation;
 use super::plan::{Apply, lacks_permit};
-use super::progress::{Applied, Failure, Progress};
+use super::progress::{Applied, Failure, Progress, Refusal};
 use super::step_error::StepError;
 use crate::claim;
 use crate::host_lock::HostLock;
@@ -101,7 +102,7 @@ enum Delivery {
     /// The system is staged and has not been activated.
     Staged(StagedSystem),
     /// The activation has to wait for the machine's turn in its cluster, for this reason.
-    Refused(String),
+    Refused(Refusal),
 }
 
 /// Runs an attempt.
@@ -160,6 +161,12 @@ impl Run<'_> {
                         self.progress
                             .record_running_system(self.inspect_host().await?.current);
                     }
+                    if NodeChange::without_previous(self.configuration)
+                        .changing_since
+                        .is_none()
+                    {
+                        self.progress.keep_as_previous();
+                    }
                     self.progress.stage(staged, Timestamp::now());
                     return Ok(self.write().await?);
                 }
@@ -200,24 +207,8 @@ impl Run<'_> {
 
     /// Builds the system and copies it to the host, then activates it unless `spec.hold` is set.
     async fn deliver(&mut self) -> Result<Delivery, StepError> {
-        self.enter(Step::Source).await?;
-        let export = self.cancellable(self.export()).await?;
-
-        self.enter(Step::Files).await?;
-        let workspace = self
-            .cancellable(self.create_workspace(export.path()))
-            .await?;
-        self.revisions = export.revisions();
-        drop(export);
-
-        self.enter(Step::Evaluate).await?;
-        let evaluated = self.cancellable(self.evaluate(&workspace)).await?;
-
-        self.enter(Step::Build).await?;
         let installation = self.installation();
-        let build = self.build(evaluated, &installation, &workspace);
-        let built = self.cancellable(build).await?;
-
+        let (built, workspace) = self.obtain(&installation).await?;
         if self.attempt.desired.request.hold {
             self.enter(Step::Copy).await?;
             let staged = self.stage(&built, &workspace);
@@ -371,6 +362,9 @@ impl Run<'_> {
         self.progress.await_space(awaited);
         if let StepError::RolledBack(record) = error {
             self.progress.add_failed_units(&record.lost);
+            if record.cause == Some(Cause::Rebooted) {
+                self.progress.note_reboot(Reboot::Unexpected);
+            }
         }
         self.write().await?;
         // Delete the record only if the host runs its previous system. After any other failure, the

@@ -7,11 +7,6 @@ use nico_api::nixos_configuration::conditions::ACTIVATED;
 use nico_api::reason::ConfigurationReason;
 use nico_api::{Machine, NixosConfigurationStatus, condition};
 
-/// The start of the message about a join token that was edited on the host, or whose readers were not
-/// restarted.
-pub(super) const OUTDATED_TOKEN: &str =
-    "the machine does not use the cluster's join token, and restoring it restarts Kubernetes";
-
 /// Describes the drift of a host. Returns `None` if no drift is known, or if the host only needs a
 /// reboot that NICO is not allowed to perform.
 pub(super) fn of(
@@ -96,9 +91,9 @@ pub(super) fn reported_at(status: &NixosConfigurationStatus) -> Option<Timestamp
 pub(super) fn has_ended(status: &NixosConfigurationStatus, machine: &Machine) -> bool {
     let current = machine.facts().nixos().current_system;
     let applied = [&status.system_path, &status.running_system_path];
-    let report = condition::find(&status.conditions, ACTIVATED);
+
     reported_at(status).is_some_and(|reported| scanned_at(machine) > Some(reported))
-        && report.is_some_and(|it| !it.message.starts_with(OUTDATED_TOKEN))
+        && status.outdated_token != Some(true)
         && is_seen_since(status, machine)
         && current.is_some()
         && applied.iter().any(|system| system.as_deref() == current)

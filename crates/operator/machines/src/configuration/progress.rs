@@ -2,6 +2,7 @@
 
 mod drift;
 mod steps;
+mod stored;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,9 +15,11 @@ use nico_api::names::StorePath;
 use nico_api::nixos_configuration::conditions::{
     ACTIVATED, BUILT, COPIED, EVALUATED, READY, SOURCE_READY, STALLED,
 };
-use nico_api::nixos_configuration::{Attempt, Outcome, StagedSystem, Step};
+use nico_api::nixos_configuration::{Attempt, Outcome, Reboot, StagedSystem, Step};
 use nico_api::reason::ConfigurationReason;
 use nico_runtime::category::Category;
+
+pub(super) use drift::Refusal;
 
 use super::desired::{Blocker, Desired, Purpose};
 use steps::{STEPS, condition_of, progress_message, success_reason};
@@ -73,7 +76,7 @@ impl Progress {
             .cloned()
             .unwrap_or_default();
         if let Some(attempt) = &mut status.last_attempt {
-            attempt.progress = None;
+            (attempt.progress, attempt.percent) = (None, None);
         }
         status.observed_generation = generation;
         status.target_machine = Some(machine.to_owned());
@@ -103,6 +106,10 @@ impl Progress {
             seconds,
             started_at: Some(Time(started_at)),
             failures: Some(i64::from(failures)),
+            reboot: same
+                .iter()
+                .find(|it| it.outcome.is_none())
+                .and_then(|it| it.reboot),
             rollbacks: same.and_then(|it| it.rollbacks),
             input_hash: Some(desired.input_hash.clone()),
             ..Attempt::default()
@@ -216,6 +223,7 @@ impl Progress {
 
     /// Records that the host is rebooting into the confirmed system.
     pub(super) fn rebooting(&mut self, is_new_kernel: bool, now: Timestamp) {
+        self.note_reboot(Reboot::Requested);
         let message = if is_new_kernel {
             "rebooting the host into the new kernel"
         } else {
@@ -224,6 +232,13 @@ impl Progress {
         let reason = ConfigurationReason::InProgress;
         self.set(ACTIVATED, ConditionStatus::Unknown, reason, message, now);
         self.set(READY, ConditionStatus::False, reason, message, now);
+    }
+
+    /// Records that the host goes down, or went down, during the attempt.
+    pub(super) fn note_reboot(&mut self, reboot: Reboot) {
+        if let Some(attempt) = &mut self.status.last_attempt {
+            attempt.reboot = Some(reboot);
+        }
     }
 
     /// Records that Kubernetes is stopped on the machine.
@@ -293,6 +308,7 @@ impl Progress {
         }
         self.status.staged = None;
         self.status.system_path = Some(applied.system.to_string());
+        self.status.outdated_token = None;
         self.status.generation = applied.generation;
         self.status.reboot_required = applied.reboot_required;
         let before = applied.runs_until_reboot.as_ref();

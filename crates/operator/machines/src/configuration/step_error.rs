@@ -71,7 +71,7 @@ pub(super) enum StepError {
     Delivery(#[from] DeliveryError),
     #[error("the host does not run {system}: {state}")]
     NotRunning { system: StorePath, state: String },
-    #[error("the host rolled back from {} to its previous system: {}", .0.system, .0.describe())]
+    #[error("{}\nthe host rolled back to its previous system", .0.describe())]
     RolledBack(Box<Record>),
     #[error("{}", .0.describe_failure())]
     NotActivated(Box<Record>),

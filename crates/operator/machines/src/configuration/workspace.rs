@@ -119,6 +119,11 @@ impl Workspaces {
             .unwrap_or(Err(WorkspaceError::Interrupted))
     }
 
+    /// Creates a workspace without a source tree.
+    pub(super) fn empty(&self) -> Result<Workspace, WorkspaceError> {
+        self.add().map_err(storage(&self.directory))
+    }
+
     fn add(&self) -> io::Result<Workspace> {
         let mut in_use = self.in_use();
         let directory = TempDir::with_prefix_in(&self.prefix, &self.directory)?.keep();

@@ -4,6 +4,7 @@
 //! Nix lists its planned work in `printMissing` (`src/libmain/shared.cc`), and then prints a line
 //! when it starts each build or download.
 
+use super::local::StepProgress;
 use std::collections::VecDeque;
 
 use nico_terminal::text::{abridge, printable};
@@ -42,7 +43,7 @@ struct Count {
 
 impl BuildLog {
     /// Parses a line and returns the new progress message, if it changed.
-    pub(super) fn read(&mut self, line: &str) -> Option<String> {
+    pub(super) fn read(&mut self, line: &str) -> Option<StepProgress> {
         let line = printable(line);
         self.append_to_tail(&line);
         if let Some(number) = announced(&line, "derivation", "will be built") {
@@ -107,13 +108,13 @@ impl BuildLog {
 }
 
 impl Count {
-    fn next(&mut self, verb: &str, name: &str) -> String {
+    fn next(&mut self, verb: &str, name: &str) -> StepProgress {
         self.started += 1;
-        format!(
-            "{verb} {name}, {} of {}",
-            self.started,
-            self.announced.max(self.started)
-        )
+        let total = self.announced.max(self.started);
+        StepProgress {
+            text: format!("{verb} {name}, {} of {total}", self.started),
+            percent: ((self.started - 1) * 100 / total).try_into().ok(),
+        }
     }
 }
 
@@ -167,7 +168,11 @@ mod tests {
 
     fn read(text: &str) -> (Vec<String>, String) {
         let mut log = BuildLog::default();
-        let progress = text.lines().filter_map(|line| log.read(line)).collect();
+        let progress = text
+            .lines()
+            .filter_map(|line| log.read(line))
+            .map(|it| it.text)
+            .collect();
         (progress, log.error())
     }
 

@@ -295,8 +295,8 @@ impl Categorized for NixError {
 fn login_shell_hint(tail: &str) -> &'static str {
     match tail.contains("protocol mismatch") {
         true => {
-            ", because the host's login shell prints extra output; make its startup files print \
-             only to a terminal (`[ -t 1 ] && echo …`)"
+            " (because the host's login shell prints extra output; make its startup files print \
+             only to a terminal (`[ -t 1 ] && echo …`))"
         }
         false => "",
     }

@@ -39,6 +39,8 @@ running=/run/current-system
 gc_root=/nix/var/nix/gcroots/nio-before
 # Protects a system that was copied or built, until its activation has ended.
 built_root=/nix/var/nix/gcroots/nio-built
+# Protects each system that may be the boot default without a generation, until the boot loader is installed again.
+boot_roots=/nix/var/nix/gcroots/nio-boot-default
 lock=/run/nio/activation
 record=/var/lib/nio/activation/record
 failures=/var/lib/nio/failures
@@ -108,8 +110,11 @@ switch_to() {
   while :; do
     : >>"$lock/log"
     logged=$(wc -c <"$lock/log")
-    run_logged env NIXOS_NO_CHECK="$no_check" "$1/bin/switch-to-configuration" "$2" && return
+    run_logged env NIXOS_NO_CHECK="$no_check" "$1/bin/switch-to-configuration" "$2"
     result=$?
+    case $result/$2 in
+    0/boot | 0/switch) rm -rf "$boot_roots" ;;
+    esac
     [ "$result" = 11 ] && switch_said 'Could not acquire lock' &&
       [ "$(seconds_since_boot)" -lt "$free" ] || return "$result"
     sleep 1
@@ -150,7 +155,11 @@ set_profile() {
 # Puts the profile back, without the generation that was made meanwhile.
 restore_profile() {
   made=$(readlink "$profile" 2>/dev/null)
-  [ "$made" != "$before_link" ] || return 0
+  if [ "$made" = "$before_link" ]; then
+    # An earlier rollback may have failed or been killed before it had restored the boot default.
+    [ ! -e "$boot_roots" ] || restore_boot_default
+    return 0
+  fi
   if [ -z "$before_link" ]; then
     rm -f "$profile" "${profile%/*}/$made"
     return
@@ -158,8 +167,16 @@ restore_profile() {
   number=${before_link##*system-}
   run_logged nix-env -p "$profile" --switch-generation "${number%-link}"
   number=${made##*system-}
+  mkdir -p "$boot_roots" && ln -sfn "$system" "$boot_roots/${system##*/}"
   run_logged nix-env -p "$profile" --delete-generations "${number%-link}"
-  switch_to "$before_profile" boot
+  restore_boot_default
+}
+
+restore_boot_default() {
+  unrestored=''
+  switch_to "$before_profile" boot && return
+  unrestored=$(tail -c "+$((logged + 1))" "$lock/log" | grep . | tail -n 1)
+  unrestored=${unrestored:-exit code $result}
 }
 
 # Makes a set the files that the host shows; none of them when it is empty.
@@ -327,7 +344,7 @@ remember_system() {
 change() {
   boot=$(boot_id)
   files_before=$(readlink "$shown_files" 2>/dev/null)
-  cause='' status='' deferred='' failing='' broken='' stays='' failure='' script='' lost=''
+  cause='' status='' deferred='' failing='' broken='' stays='' failure='' script='' lost='' unrestored=''
   rm -f "$lock/log" "$lock/said" "$lock/active"
   {
     remember_system && { [ -z "$files" ] || show_files "$files"; }

@@ -108,9 +108,9 @@ pub(super) fn is_access_denied(tail: &str) -> bool {
 /// Returns a hint if Nix was denied access to an input. It is inserted before Nix's error output.
 pub(super) fn advice(tail: &str) -> &'static str {
     if is_access_denied(tail) {
-        ", because one of its inputs is private or does not exist; credentialsRef is used only \
+        " (because one of its inputs is private or does not exist; credentialsRef is used only \
          for inputs on the same server as the repository, so move the input there or give the \
-         operator its own access (docs/guide/private-repositories.md)"
+         operator its own access (docs/guide/private-repositories.md))"
     } else {
         ""
     }

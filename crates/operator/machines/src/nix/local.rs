@@ -19,7 +19,16 @@ use super::store::{GarbageCollection, Store};
 use crate::metrics::configurations::{BuildType, ConfigurationMetrics};
 
 /// Publishes the progress message of a long-running step.
-pub type ProgressSender = watch::Sender<Option<String>>;
+pub type ProgressSender = watch::Sender<Option<StepProgress>>;
+
+/// The progress of a long step.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StepProgress {
+    /// The text for the status.
+    pub text: String,
+    /// The finished share, if it is known.
+    pub percent: Option<i64>,
+}
 
 /// Settings for running Nix.
 #[derive(Clone, Debug)]

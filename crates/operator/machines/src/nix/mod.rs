@@ -31,7 +31,7 @@ pub use destination::Destination;
 pub use error::NixError;
 pub use evaluate::Evaluated;
 pub(crate) use kubernetes::version_in;
-pub use local::{Nix, ProgressSender, Settings};
+pub use local::{Nix, ProgressSender, Settings, StepProgress};
 pub use setup::check_tools;
 pub use sources::{Provenance, Tree, set_time};
 pub use store::{GarbageCollection, InUse};

@@ -156,8 +156,8 @@ pub(super) fn advice(tail: &str) -> String {
         return String::new();
     };
     format!(
-        ", because the operator's Nix has no {remedy}; then run `nico reconcile` for this \
-         object or its cluster"
+        " (because the operator's Nix has no {remedy}; then run `nico reconcile` for this \
+         object or its cluster)"
     )
 }
 

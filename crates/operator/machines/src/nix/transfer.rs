@@ -13,7 +13,7 @@ use nico_ssh::{Session, quote};
 use nico_terminal::text::size;
 use tokio::time::{Instant, sleep};
 
-use super::local::{Nix, ProgressSender};
+use super::local::{Nix, ProgressSender, StepProgress};
 
 const MISSING: &str = include_str!("missing.sh");
 
@@ -116,18 +116,17 @@ struct Transfer {
 impl Transfer {
     /// Updates the counts from the output of `missing.sh`. `after` is the time since the last
     /// update.
-    fn advance(&mut self, sizes: &Sizes, missing: &str, after: Duration) -> Option<String> {
+    fn advance(&mut self, sizes: &Sizes, missing: &str, after: Duration) -> Option<StepProgress> {
         let (whole, left) = count_missing(sizes, missing);
         self.total = self.total.max(whole);
         let done = self.done.max(self.total - left);
         let speed = (done - self.done) as f64 / after.as_secs_f64();
         self.done = done;
         let share = (done * 100).checked_div(self.total)?;
-        Some(format!(
-            "{share}% of {}, {}/s",
-            size(self.total),
-            size(speed as u64)
-        ))
+        Some(StepProgress {
+            text: format!("{share}% of {}, {}/s", size(self.total), size(speed as u64)),
+            percent: share.try_into().ok(),
+        })
     }
 }
 
@@ -146,9 +145,12 @@ mod tests {
         let mut transfer = Transfer::default();
         let mut advance = |missing| transfer.advance(&sizes, missing, Duration::from_secs(2));
         assert_eq!(advance(""), None);
-        assert_eq!(advance("a 50000\nb 0").unwrap(), "25% of 205 MB, 26 MB/s");
-        assert_eq!(advance("b 50000").unwrap(), "75% of 205 MB, 51 MB/s");
-        assert_eq!(advance("b 50000").unwrap(), "75% of 205 MB, 0 B/s");
-        assert_eq!(advance("b 999999").unwrap(), "100% of 205 MB, 26 MB/s");
+        assert_eq!(
+            advance("a 50000\nb 0").unwrap().text,
+            "25% of 205 MB, 26 MB/s"
+        );
+        assert_eq!(advance("b 50000").unwrap().text, "75% of 205 MB, 51 MB/s");
+        assert_eq!(advance("b 50000").unwrap().text, "75% of 205 MB, 0 B/s");
+        assert_eq!(advance("b 999999").unwrap().text, "100% of 205 MB, 26 MB/s");
     }
 }

@@ -61,9 +61,9 @@ pub(super) fn version_hint(tail: &str) -> String {
         |it: &&str| tail.contains(&format!("unexpected flake input attribute '{it}'"));
     if let Some(attribute) = ["submodules", "lfs"].into_iter().find(is_rejected) {
         return format!(
-            ", because `inputs.self.{attribute}` requires Nix 2.27 or newer; remove that line from \
+            " (because `inputs.self.{attribute}` requires Nix 2.27 or newer; remove that line from \
              flake.nix, since NICO always fetches submodules and LFS files, or put a newer nix in \
-             the operator's PATH"
+             the operator's PATH)"
         );
     }
     if !VERSION_ERRORS.iter().any(|pattern| tail.contains(pattern)) {
@@ -71,8 +71,8 @@ pub(super) fn version_hint(tail: &str) -> String {
     }
     let (major, minor) = MINIMUM_VERSION;
     format!(
-        ", because its nixpkgs requires Nix {major}.{minor} or newer; put a newer nix in the \
-         operator's PATH"
+        " (because its nixpkgs requires Nix {major}.{minor} or newer; put a newer nix in the \
+         operator's PATH)"
     )
 }
 

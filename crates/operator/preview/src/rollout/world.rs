@@ -9,6 +9,8 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::{BlockerStatus, EtcdClusterStatus, EtcdMemberStatus, Override};
 use nico_api::names::MachineName;
+use nico_api::node_change::NodeChange;
+use nico_api::node_change::health_check::Phase;
 use nico_api::reason::BlockerReason;
 use nico_api::{Machine, NixosConfiguration, labels};
 use nico_cluster_plan::action::Action;
@@ -17,9 +19,7 @@ use nico_cluster_plan::observed::{
     Drain, Etcd, KubeconfigState, Node, Observed, OwnedSecret, Published, View, Workload,
 };
 use nico_cluster_plan::plan::Plan;
-use nico_cluster_plan::plan::annotations::RolloutAnnotations;
 use nico_cluster_plan::plan::configuration::without_user_fields;
-use nico_cluster_plan::plan::health_check::Phase;
 use nico_cluster_plan::plan::inventory::Inventory;
 use nico_cluster_plan::plan::readiness::has_run;
 use nico_cluster_plan::role::Role;
@@ -194,7 +194,7 @@ impl<'a> World<'a> {
         }
         // Setting the field in the spec could change the hash of the rollout, by which a failed one is recognized.
         for configuration in self.observed.configurations.values_mut() {
-            let mut annotations = RolloutAnnotations::of(configuration);
+            let mut annotations = NodeChange::of(configuration);
             if matches!(annotations.health_check.phase, Phase::Healthy { .. }) {
                 annotations.health_check.phase = Phase::Passed;
                 annotations.write_to(configuration);

@@ -2,6 +2,7 @@
 
 use nico_api::kubernetes_cluster::conditions::ETCD_HEALTHY;
 use nico_api::labels;
+use nico_api::node_change::NodeChange;
 use nico_api::reason::{ClusterReason, ConfigurationReason as Reason};
 use serde::Deserialize;
 
@@ -152,13 +153,15 @@ impl Configuration {
     /// Whether nothing more is tried, or a rollout failed on it.
     pub fn is_given_up(&self) -> bool {
         let stalled = condition(&self.status.conditions, "Stalled");
-        let failed = self.metadata.annotation(labels::FAILED_ROLLOUT);
+        let failed = NodeChange::in_annotations(&self.metadata.annotations).failure;
         stalled.is_some_and(Condition::is_true) || failed.is_some()
     }
 
     /// Whether its machine is being changed now, and may restart for that.
     pub fn is_changing_its_machine(&self) -> bool {
-        let is_taken = self.metadata.annotation(labels::CHANGING_SINCE).is_some();
+        let is_taken = NodeChange::in_annotations(&self.metadata.annotations)
+            .changing_since
+            .is_some();
         let ready = condition(&self.status.conditions, "Ready");
         let is_applied = ready.is_some_and(|ready| ready.has_reason(&[Reason::InProgress]));
         !self.is_given_up() && (is_taken || is_applied)

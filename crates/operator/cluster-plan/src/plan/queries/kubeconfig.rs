@@ -8,10 +8,10 @@ use nico_api::names::MachineName;
 use crate::kubeconfig::Contents;
 use crate::observed::{KubeconfigState, Observed, Published};
 
-use crate::plan::facts::Truth;
-use crate::plan::inventory::Inventory;
-use crate::plan::renewal::{self, Need};
-use crate::plan::selection;
+use crate::plan::desired::renewal::Need;
+use crate::plan::desired::{renewal, selection};
+use crate::plan::known::facts::Truth;
+use crate::plan::known::inventory::Inventory;
 
 use super::hosts_to_inspect;
 

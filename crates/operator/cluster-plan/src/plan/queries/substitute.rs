@@ -1,13 +1,13 @@
 //! Chooses another API server while NICO restarts the one that the kubeconfig names.
 
 use nico_api::names::MachineName;
+use nico_api::node_change::NodeChange;
 use nico_distribution::ApiServer;
 
 use crate::observed::Observed;
-use crate::plan::annotations::RolloutAnnotations;
-use crate::plan::disruptive_operation::Operation;
-use crate::plan::inventory::Inventory;
-use crate::plan::readiness::is_applied;
+use crate::plan::known::disruptive_operation::Operation;
+use crate::plan::known::inventory::Inventory;
+use crate::plan::known::readiness::is_applied;
 
 /// The address to use instead of `address`. Once the restarted API server is ready on its host, NICO has to reach it, so
 /// that a commit which closes its port fails the health check.
@@ -23,9 +23,9 @@ pub fn substitute_api_server<'a>(observed: &'a Observed, address: &str) -> Optio
     });
     let update = view
         .configuration
-        .filter(|it| RolloutAnnotations::of(it).changing_since.is_some() && !it.spec.hold);
+        .filter(|it| NodeChange::of(it).changing_since.is_some() && !it.spec.hold);
     let restarts = view.operations.iter().copied().filter_map(Operation::of);
-    let restarts = restarts.filter(|it| it.is_approved && !it.health_check.has_passed());
+    let restarts = restarts.filter(|it| it.is_approved() && !it.record.health_check.has_passed());
     let mut ends = restarts
         .map(|it| it.finished_at.is_some())
         .chain(update.map(is_applied));

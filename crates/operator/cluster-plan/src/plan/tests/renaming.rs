@@ -8,7 +8,7 @@ use nico_api::reason::MachineReason::DuplicateHost;
 use super::*;
 use crate::fixtures::machine;
 use crate::plan::assess;
-use crate::plan::inventory::Inventory;
+use crate::plan::known::inventory::Inventory;
 
 /// A ready cluster whose worker `w-01` is replaced in the spec by `nuc`, a duplicate with this host key.
 fn listed_as_nuc(host_key: &str) -> World {

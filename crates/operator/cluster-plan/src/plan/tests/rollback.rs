@@ -6,7 +6,7 @@ use nico_api::labels::{PAUSED, ROLLBACK};
 
 use super::{action_names, home, push};
 use crate::fixtures::World;
-use crate::plan::rollback::propose;
+use crate::plan::desired::rollback::propose;
 
 /// A cluster whose nodes all run the commit `a…`.
 fn established() -> World {

@@ -6,8 +6,8 @@ use nico_api::nixos_configuration::Delivery;
 use super::{action_names, condition, home, run};
 use crate::fixtures::{World, name};
 use crate::observed::OwnedSecret;
-use crate::plan::inventory::Inventory;
-use crate::plan::readiness::{ConfigurationState, StagedRevision, machine_state};
+use crate::plan::known::inventory::Inventory;
+use crate::plan::known::readiness::{ConfigurationState, StagedRevision, machine_state};
 use crate::role::Role;
 
 const TOKEN: &str = "home-join-token";

@@ -1,11 +1,11 @@
 //! Invariants of plans that take down a working control plane node.
 
 use nico_api::names::MachineName;
+use nico_api::node_change::NodeChange;
 use nico_api::reason::ConfigurationReason;
 use nico_cluster_plan::action::Action;
 use nico_cluster_plan::observed::{Observed, Workload};
 use nico_cluster_plan::plan::Plan;
-use nico_cluster_plan::plan::annotations::RolloutAnnotations;
 use nico_cluster_plan::role::Role;
 
 use super::{has_joined, members, runs_already};
@@ -41,7 +41,7 @@ pub(super) fn of_plan(
         let node = cluster.nodes.get(&machine);
         let is_serving = role_of(existing) == Role::ControlPlane
             && has_joined(world, number, existing)
-            && RolloutAnnotations::of(existing).changing_since.is_none()
+            && NodeChange::of(existing).changing_since.is_none()
             && world.looks_ready(number, &machine)
             && world.api_server_works(number, &machine)
             && world.hosts[&machine].works(world.now);

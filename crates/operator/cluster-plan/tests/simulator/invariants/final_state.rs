@@ -4,8 +4,8 @@ use kube::ResourceExt;
 use kube::core::{Selector, SelectorExt};
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, conditions as kind};
 use nico_api::names::MachineName;
+use nico_api::node_change::NodeChange;
 use nico_api::{Machine, condition, labels};
-use nico_cluster_plan::plan::annotations::RolloutAnnotations;
 use nico_cluster_plan::plan::configuration::is_same_revision;
 use nico_cluster_plan::role::Role;
 
@@ -97,7 +97,7 @@ fn of_final_cluster_state(world: &World, number: usize) -> Result<(), String> {
         }
         let host = &world.hosts[&machine];
         // The record of a failure stays, in case a user returns to the failed revision.
-        let mut annotations = RolloutAnnotations::of(configuration);
+        let mut annotations = NodeChange::of(configuration);
         annotations.failure = None;
         let runs = host.system.as_ref().map(|system| &system.spec);
         if configuration.spec.reference != cluster.desired_commit()
@@ -106,7 +106,10 @@ fn of_final_cluster_state(world: &World, number: usize) -> Result<(), String> {
             || host.is_stranded
             || configuration.spec.hold
             || configuration.metadata.deletion_timestamp.is_some()
-            || annotations != RolloutAnnotations::default()
+            || annotations.has_records()
+            || annotations.changing_since.is_some()
+            || annotations.health_check != Default::default()
+            || annotations.unreadable.is_some()
         {
             return Err(format!(
                 "{machine} of {name} does not run the desired revision: {:?}, {:?}",
@@ -163,7 +166,7 @@ fn has_no_record_of_voters(cluster: &Cluster) -> bool {
 fn has_hidden_outage(world: &World, number: usize) -> bool {
     let cluster = &world.clusters[number];
     let is_hidden = |voter: &MachineName, component| {
-        let annotations = cluster.configuration_of(voter).map(RolloutAnnotations::of);
+        let annotations = cluster.configuration_of(voter).map(NodeChange::of);
         world.hosts[voter].is_broken(component, world.now)
             && annotations.is_some_and(|it| {
                 it.changing_since.is_none()

@@ -1,9 +1,9 @@
 //! Invariants about hosts that users have changed, reinstalled, or registered twice.
 
 use nico_api::names::MachineName;
+use nico_api::node_change::NodeChange;
 use nico_cluster_plan::action::{Action, NodeRemoval};
 use nico_cluster_plan::observed::{Observed, Workload};
-use nico_cluster_plan::plan::annotations::RolloutAnnotations;
 use nico_cluster_plan::plan::{Plan, drift};
 
 use super::members;
@@ -39,9 +39,7 @@ pub(super) fn of_plan(
             Action::DeleteNode { machine, .. } if stays(plan, machine) => {
                 has_lost_its_data(world, number, observed, machine)?;
             }
-            Action::UpdateConfiguration(it)
-                if RolloutAnnotations::of(it).changing_since.is_some() =>
-            {
+            Action::UpdateConfiguration(it) if NodeChange::of(it).changing_since.is_some() => {
                 was_forgotten(world, number, observed, &machine_of(it))?;
                 is_not_known_to_work(world, number, observed, &machine_of(it))?;
             }
@@ -141,8 +139,8 @@ fn is_not_known_to_work(
 ) -> Result<(), String> {
     let cluster = &world.clusters[number];
     let existing = observed.configuration_of(machine);
-    let starts = existing
-        .is_some_and(|it| it.spec.hold && RolloutAnnotations::of(it).changing_since.is_none());
+    let starts =
+        existing.is_some_and(|it| it.spec.hold && NodeChange::of(it).changing_since.is_none());
     let is_serving = cluster.shape.distribution != Distribution::Unknown
         && world.hosts[machine].can_be_reached(world.now)
         && world.api_server_works(number, machine);

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use nico_api::names::MachineName;
+use nico_api::node_change::NodeChange;
 use nico_cluster_plan::observed::Observed;
 use nico_cluster_plan::plan::Plan;
-use nico_cluster_plan::plan::annotations::RolloutAnnotations;
 use nico_cluster_plan::role::Role;
 
 use crate::configuration::machine_of;
@@ -74,8 +74,7 @@ impl Decision {
         let failed = cluster.etcd.members.keys();
         let failed = failed.filter(|it| !world.member_works(number, it) && !is_hidden(it));
         let configurations = cluster.configurations.values();
-        let in_progress =
-            configurations.filter(|it| RolloutAnnotations::of(it).changing_since.is_some());
+        let in_progress = configurations.filter(|it| NodeChange::of(it).changing_since.is_some());
         Self {
             in_progress: in_progress.map(machine_of).collect(),
             staying: plan.status.selected_control_plane_machines.clone(),

@@ -5,11 +5,11 @@ use nico_api::MachineOperation;
 use nico_api::kubernetes_cluster::{Change, MaintenanceScope};
 use nico_api::machine_operation::OperationType;
 use nico_api::names::MachineName;
+use nico_api::node_change::NodeChange;
 use nico_api::reason::BlockerReason;
 use nico_cluster_plan::action::Action;
 use nico_cluster_plan::observed::{Observed, Workload};
 use nico_cluster_plan::plan::Plan;
-use nico_cluster_plan::plan::annotations::RolloutAnnotations;
 use nico_cluster_plan::plan::readiness::has_run;
 
 use crate::configuration::machine_of;
@@ -55,12 +55,12 @@ fn begins(
                 is_staying && staged.is_some_and(|it| it.spec.activation.is_some()),
             ));
         }
-        Action::UpdateConfiguration(it) if RolloutAnnotations::of(it).changing_since.is_some() => {
+        Action::UpdateConfiguration(it) if NodeChange::of(it).changing_since.is_some() => {
             // A join waits for neither, even if its host still runs after its Machine was deleted.
             let is_change = observed
                 .configuration_of(&machine_of(it))
                 .is_some_and(has_run)
-                && !RolloutAnnotations::of(it).health_check.has_passed()
+                && !NodeChange::of(it).health_check.has_passed()
                 && !world.runs_staged_system(number, &machine_of(it));
             (
                 is_change.then(|| machine_of(it))?,
@@ -103,9 +103,7 @@ pub(super) fn of_plan(
     {
         let (host, annotations) = (
             &world.hosts[&machine],
-            observed
-                .configuration_of(&machine)
-                .map(RolloutAnnotations::of),
+            observed.configuration_of(&machine).map(NodeChange::of),
         );
         let annotations = annotations.unwrap_or_default();
         let is_ready = world.looks_ready(number, &machine)

@@ -3,8 +3,8 @@
 use kube::ResourceExt;
 use nico_api::NixosConfiguration;
 use nico_api::names::MachineName;
+use nico_api::node_change::{FailedStep, NodeChange};
 use nico_api::reason::ConfigurationReason as Reason;
-use nico_cluster_plan::plan::annotations::RolloutAnnotations;
 use nico_cluster_plan::plan::{cluster_init, readiness};
 use nico_cluster_plan::role::Role;
 
@@ -27,9 +27,7 @@ impl World {
         let is_first = !self.clusters[number]
             .worked
             .contains_key(&configuration.name_any());
-        let is_in_progress = RolloutAnnotations::of(configuration)
-            .changing_since
-            .is_some();
+        let is_in_progress = NodeChange::of(configuration).changing_since.is_some();
         // A machine that lost its configuration and looks down is repaired like a new one.
         let looked_down = !self.clusters[number].decisions[&machine]
             .ready
@@ -87,10 +85,14 @@ impl World {
             }
         })?;
         // A rollback is not checked, because the failed update already counts against the worker budget.
-        match RolloutAnnotations::of(configuration).failure {
+        match NodeChange::of(configuration).failure {
             None => invariants::of_budget(self, number, machine, &decision)?,
-            Some(it) if it.step == "PodStart" => self.coverage.record(Situation::RolledBackLate),
-            Some(it) if it.step == "Gate" => self.coverage.record(Situation::RolledBackByGate),
+            Some(it) if it.step == FailedStep::PodStart => {
+                self.coverage.record(Situation::RolledBackLate);
+            }
+            Some(it) if it.step == FailedStep::Gate => {
+                self.coverage.record(Situation::RolledBackByGate);
+            }
             Some(_) => {}
         }
         if fails {

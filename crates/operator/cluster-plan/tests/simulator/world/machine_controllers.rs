@@ -135,6 +135,7 @@ impl World {
             let status = configuration.status.get_or_insert_default();
             status.system_path = was_applied.then(String::new);
             status.staged = Some(StagedSystem {
+                configuration_hash: None,
                 commit: spec.reference.clone(),
                 system_path: String::new(),
                 kubernetes_version: Some(format!("1.{}.0", commit.minor)),

@@ -51,8 +51,7 @@ fn advice_that_precedes_the_error_of_nix_is_kept() {
 #[test]
 fn the_headline_quotes_the_program_that_failed() {
     const BUILD: &str = "cannot build @nixos-system-w.drv: nix-store failed with exit status: 100:";
-    const UNITS: &str = "the host rolled back from @nixos-system-w to its previous system: units failed after the \
-                         activation: k3s.service (switch-to-configuration exited with code 4)";
+    const UNITS: &str = "k3s.service failed\nthe host rolled back to its previous system";
     for (message, log, expected) in [
         (
             format!("{BUILD}\nerror: builder for '@probe.drv' failed with exit code 1"),
@@ -78,7 +77,7 @@ fn the_headline_quotes_the_program_that_failed() {
         (
             "cannot copy @system to w: nix failed:\ncopying\nerror: the disk is full".to_owned(),
             "",
-            "cannot copy system to w: nix failed: error: the disk is full",
+            "the disk is full",
         ),
     ] {
         let mut cause = Cause::of(&with_paths(&message));

@@ -2,11 +2,12 @@
 
 use nico_api::explanation::{Level, Notice};
 use nico_api::kubernetes_cluster::conditions::{MACHINES_SELECTED, SOURCE_RESOLVED};
-use nico_api::kubernetes_cluster::{BlockerStatus, Change, Phase};
+use nico_api::kubernetes_cluster::{
+    Awaited, BlockerStatus, Change, OutageCause, Phase, VersionVerdict,
+};
 use nico_api::reason::{BlockerClass, BlockerReason, ClusterReason as Reason};
 
 use super::Subject;
-use crate::observed::RECOVERED;
 use crate::report::cause::Cause;
 use crate::report::machine_state::unreachable;
 use crate::report::status::Concern;
@@ -22,7 +23,37 @@ pub(super) fn notices(subject: &Subject<'_>, of_machines: &[Notice]) -> Vec<Noti
             notices.extend(notice(subject, concern, of_machines));
         }
     }
+    notices.extend(unreadable_record(subject));
+    notices.extend(unconfirmed_version(subject));
     notices
+}
+
+fn unreadable_record(subject: &Subject<'_>) -> Option<Notice> {
+    let blocker = blocker(subject, |it| it == BlockerReason::RecordUnreadable)?;
+    let machine = blocker.machine.clone()?;
+    Some(Notice {
+        level: Level::Error,
+        reason: blocker.reason.clone(),
+        what: format!("the record of the change of {machine} is damaged"),
+        cause: blocker.cause().to_owned(),
+        machines: vec![machine],
+        next_step: "Correct or remove the annotation. No healthy node is changed until then."
+            .to_owned(),
+        ..Notice::default()
+    })
+}
+
+fn unconfirmed_version(subject: &Subject<'_>) -> Option<Notice> {
+    let change = subject.report.rollout.as_ref()?.version_change.as_ref()?;
+    (change.verdict == VersionVerdict::AllowedByOrder).then(|| Notice {
+        level: Level::Warning,
+        reason: "VersionChangeUnconfirmed".to_owned(),
+        what: "`rollout.order` lets an unsupported version change through".to_owned(),
+        cause: change.risk(),
+        commit: subject.report.target().map(str::to_owned),
+        next_step: sentence(&change.advice()),
+        ..Notice::default()
+    })
 }
 
 fn notice(subject: &Subject<'_>, concern: &Concern, of_machines: &[Notice]) -> Option<Notice> {
@@ -50,6 +81,12 @@ fn notice(subject: &Subject<'_>, concern: &Concern, of_machines: &[Notice]) -> O
         })
     };
     let progress = report.rollout.as_ref().and_then(|it| it.message.as_deref());
+    let outage = subject
+        .cluster
+        .status
+        .as_ref()
+        .and_then(|it| it.outage.as_ref());
+    let rollout = report.rollout.as_ref();
     let is_down = report.silent
         || [Reason::EtcdQuorumLost, Reason::EtcdReadOnly]
             .into_iter()
@@ -60,12 +97,17 @@ fn notice(subject: &Subject<'_>, concern: &Concern, of_machines: &[Notice]) -> O
     };
     match Reason::parse(&concern.reason) {
         Some(Reason::EtcdQuorumLost) => {
-            let (what, rest) = message.split_once(": ").unwrap_or((message, ""));
-            let (cause, advice) = rest.split_once("; ").unwrap_or((rest, ""));
-            let next_step = match advice {
-                "" => "Check the network between the control plane nodes, and their journals."
+            let members = report.etcd.iter().flat_map(|it| &it.members);
+            let voters = members.filter(|it| !it.learner).count();
+            let what = "etcd has lost its quorum";
+            let cause = &outage.map_or(message.to_owned(), |it| it.describe_loss(voters));
+            let next_step = match outage.and_then(|it| it.remedy(voters)) {
+                None => "Check the network between the control plane nodes, and their journals."
                     .to_owned(),
-                advice => format!("Bring these machines back; {advice}."),
+                Some(verb) => format!(
+                    "Bring these machines back; if they are lost for good, run {}.",
+                    command(verb)
+                ),
             };
             Some(Notice {
                 machines: failed_control_planes(subject),
@@ -73,32 +115,38 @@ fn notice(subject: &Subject<'_>, concern: &Concern, of_machines: &[Notice]) -> O
             })
         }
         Some(Reason::ClusterUnreachable) => {
-            let is_over = message.starts_with(RECOVERED);
-            let (what, cause) = message.split_once(": ").unwrap_or((message, ""));
+            let is_over = outage.is_some_and(|it| it.cause == OutageCause::Recovering);
             let next_step = "Check the control plane nodes, and the network between NICO and the cluster's endpoint.";
             (!is_over && subject.concern(Reason::EtcdQuorumLost).is_none()).then(|| Notice {
                 machines: failed_control_planes(subject),
-                ..new(Level::Error, what, cause, next_step)
+                ..new(Level::Error, &Cause::of(message).headline, "", next_step)
             })
         }
         // A user who may not read the NixosConfigurations has only the cluster's own message.
         Some(Reason::NodeFailed | Reason::ConfigurationFailed) => {
             let next_step = format!("Push a fix, or retry with {}.", command("reconcile"));
-            let message = progress.unwrap_or(message).split("; waiting for ").next()?;
+            let failure = rollout.and_then(|it| it.failure.as_ref());
+            let failure = failure.map(|it| format!("{} failed at {}", it.machine, it.failure));
+            let message = failure.as_deref().or(progress).unwrap_or(message);
             let is_explained = of_machines.iter().any(|it| it.commit.is_some());
             of_rollout(Level::Error, "has stopped", message, &next_step).filter(|_| !is_explained)
         }
         Some(Reason::VersionChangeRefused) => {
-            let message = progress.unwrap_or(message);
-            let (cause, advice) = message.split_once("; ").unwrap_or((message, "push a fix"));
-            of_rollout(Level::Error, "is refused", cause, &sentence(advice))
+            let (cause, advice) = match rollout.and_then(|it| it.version_change.as_ref()) {
+                Some(change) => (change.risk(), change.advice()),
+                None => (
+                    progress.unwrap_or(message).to_owned(),
+                    "push a fix".to_owned(),
+                ),
+            };
+            of_rollout(Level::Error, "is refused", &cause, &sentence(&advice))
         }
         Some(Reason::DrainBlocked) => {
             let blocker = blocker(subject, |it| it == BlockerReason::DrainBlocked)?;
-            let (_, cause) = blocker.message.split_once(": ")?;
+            let cause = blocker.cause();
             let what = format!("the drain of {} is blocked", blocker.machine.as_ref()?);
             let next_step = match blocker.change {
-                _ if cause.starts_with("the volume") => {
+                _ if blocker.awaits == Some(Awaited::Volumes) => {
                     "Check the volume's CSI driver. NICO keeps waiting."
                 }
                 Change::Remove => {
@@ -120,7 +168,7 @@ fn notice(subject: &Subject<'_>, concern: &Concern, of_machines: &[Notice]) -> O
             let cause = blocker.map_or(message, |it| &it.message);
             let next_step = "Repair the cause. The rollout then continues by itself.";
             of_rollout(Level::Warning, "is waiting", cause, next_step)
-                .filter(|_| !cause.contains(RECOVERED))
+                .filter(|_| blocker.is_none_or(|it| it.awaits != Some(Awaited::NodeStatus)))
         }
         Some(Reason::EtcdDegraded | Reason::ApiServerNotReady | Reason::ControlPlaneDegraded) => {
             let is_changing = |it: BlockerReason| {
@@ -130,8 +178,8 @@ fn notice(subject: &Subject<'_>, concern: &Concern, of_machines: &[Notice]) -> O
                 )
             };
             let mut named = of_machines.iter().flat_map(|it| &it.machines);
-            let is_explained = blocker(subject, is_changing).is_some()
-                || named.any(|it| message.split_whitespace().any(|word| word == it));
+            let is_explained =
+                blocker(subject, is_changing).is_some() || named.any(|it| is_degraded(subject, it));
             let next_step =
                 "Look for the cause in the machine's journal with `nico machines logs`.";
             let notice = new(
@@ -193,6 +241,14 @@ fn notice(subject: &Subject<'_>, concern: &Concern, of_machines: &[Notice]) -> O
             Some(new(level, "the cluster is not ready", message, &next_step))
         }
     }
+}
+
+/// Whether the machine's API server, one of its components or its etcd member is unhealthy.
+fn is_degraded(subject: &Subject<'_>, machine: &String) -> bool {
+    let mut servers = subject.cluster.status.iter().flat_map(|it| &it.api_servers);
+    let mut members = subject.report.etcd.iter().flat_map(|it| &it.members);
+    servers.any(|it| it.machine == *machine && (!it.ready || it.component_problem.is_some()))
+        || members.any(|it| it.machine.as_ref() == Some(machine) && (!it.healthy || it.learner))
 }
 
 fn blocker<'a>(

@@ -93,12 +93,16 @@ fn of_certificates(subject: &Subject<'_>, is_restarting: bool) -> Option<Notice>
     let restart = subject.command("restart", &subject.report.name);
     match ClusterReason::parse(&condition.reason)? {
         ClusterReason::CertificatesRenewing if !is_restarting => {
+            let first = subject.cluster.status.as_ref()?.certificate.as_ref()?;
             let what = "certificates are being renewed".to_owned();
             Some(in_progress(
                 subject,
                 &condition.reason,
                 what,
-                format!("Wait: {}.", condition.message),
+                format!(
+                    "Wait: {} on {} expires at {:.0}.",
+                    first.file, first.machine, first.not_after.0
+                ),
             ))
         }
         ClusterReason::CertificatesExpiring => Some(Notice {

@@ -1,33 +1,28 @@
 //! The notices about the waits that a cluster's spec asks for: its windows, its gates and its soak time.
 
 use nico_api::explanation::{Level, Notice};
-use nico_api::kubernetes_cluster::{BlockerStatus, Change, MaintenanceScope};
+use nico_api::kubernetes_cluster::{Awaited, BlockerStatus, Change, MaintenanceScope};
+use nico_api::node_change::Phase;
 use nico_api::reason::{BlockerReason, ClusterReason};
+use std::collections::BTreeSet;
 
 use super::Subject;
-use crate::plan::rollout::{SOAKING, VERIFYING};
 
 /// Whether a notice of this module has the blocker's cause. The check of a gate is normally too short for one.
 pub(super) fn explains(blocker: &BlockerStatus) -> bool {
     matches!(
         BlockerReason::parse(&blocker.reason),
         Some(BlockerReason::OutsideWindow | BlockerReason::GateClosed)
-    ) || blocker.message.contains(SOAKING)
+    ) || blocker.awaits == Some(Awaited::SoakTime)
 }
 
 pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
     let mut notices = Vec::from_iter(invalid_spec(subject));
     if notices.is_empty() {
-        for notice in subject
-            .report
-            .blockers
-            .iter()
-            .filter_map(|it| of_blocker(subject, it))
-        {
-            if notices.iter().all(|it| it.cause != notice.cause) {
-                notices.push(notice);
-            }
-        }
+        let mut seen = BTreeSet::new();
+        let blockers = subject.report.blockers.iter().filter(|it| explains(it));
+        let distinct = blockers.filter(|it| seen.insert((&it.reason, &it.gate)));
+        notices.extend(distinct.filter_map(|it| of_blocker(subject, it)));
     }
     notices.extend(of_override(subject));
     notices
@@ -64,7 +59,7 @@ fn invalid_spec(subject: &Subject<'_>) -> Option<Notice> {
 
 fn of_blocker(subject: &Subject<'_>, blocker: &BlockerStatus) -> Option<Notice> {
     let machine = blocker.machine.as_ref().filter(|_| explains(blocker))?;
-    let (_, cause) = blocker.message.split_once(": ")?;
+
     let is_window = blocker.reason == BlockerReason::OutsideWindow.as_str();
     let scope = subject
         .cluster
@@ -86,7 +81,7 @@ fn of_blocker(subject: &Subject<'_>, blocker: &BlockerStatus) -> Option<Notice> 
             "is waiting",
             format!("Wait, or begin now with {}.", command("")),
         )
-    } else if !blocker.message.starts_with(VERIFYING) {
+    } else if blocker.phase != Some(Phase::Verify) {
         (
             Level::Warning,
             "is waiting",
@@ -95,7 +90,7 @@ fn of_blocker(subject: &Subject<'_>, blocker: &BlockerStatus) -> Option<Notice> 
                 command(" --gates")
             ),
         )
-    } else if cause.starts_with(SOAKING) {
+    } else if blocker.awaits == Some(Awaited::SoakTime) {
         (
             Level::Info,
             "is being verified",
@@ -112,7 +107,7 @@ fn of_blocker(subject: &Subject<'_>, blocker: &BlockerStatus) -> Option<Notice> 
         level,
         reason: blocker.reason.clone(),
         what: format!("the {change} of {machine} {state}"),
-        cause: cause.to_owned(),
+        cause: blocker.cause().to_owned(),
         commit: subject
             .report
             .target()

@@ -2,9 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use kube::ResourceExt;
-use nico_api::labels::{ACTIVATION_TIMEOUT, FAILED_ROLLOUT};
 use nico_api::names::StorePath;
+use nico_api::node_change::NodeChange;
 use nico_ssh::Session;
 
 use super::copying::Copied;
@@ -32,20 +31,20 @@ impl Run<'_> {
     ) -> Result<(), StepError> {
         let name = self.name();
         let request = &self.attempt.desired.request;
-        let annotations = self.configuration.annotations();
+        let record = NodeChange::without_previous(self.configuration);
         let timeout = self.reconciler.settings.apply_timeout;
-        let limit = annotations
-            .get(ACTIVATION_TIMEOUT)
-            .and_then(|it| it.parse().ok());
+
         let activation = Activation {
             attempt: &name,
             system,
             action: request.action,
             confirm_timeout: request.rollback.then_some(request.confirm_timeout),
             timeout,
-            switch_timeout: limit.map_or(timeout, |it| Duration::from_secs(it).min(timeout)),
+            switch_timeout: record
+                .activation_timeout
+                .map_or(timeout, |it| it.min(timeout)),
             min_healthy_time: request.min_healthy_time,
-            is_rollback: annotations.contains_key(FAILED_ROLLOUT),
+            is_rollback: record.failure.is_some(),
             files: copied.files.as_deref(),
         };
         let host_request = HostRequest::Activate(activation);

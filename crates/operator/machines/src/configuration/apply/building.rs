@@ -2,6 +2,8 @@
 
 use kube::ResourceExt;
 use nico_api::names::StorePath;
+use nico_api::nixos_configuration::Step;
+use nico_api::node_change::NodeChange;
 use nico_boot::Declared;
 
 use super::super::install::Installation;
@@ -26,9 +28,64 @@ pub(super) struct Built {
 }
 
 impl Run<'_> {
+    /// Builds the system from its source. If that fails during a node's change, takes the system that the host already
+    /// has: the Git server may need this node, or may be what the change has broken.
+    pub(super) async fn obtain(
+        &mut self,
+        installation: &Installation,
+    ) -> Result<(Built, Workspace), StepError> {
+        let has_begun = NodeChange::without_previous(self.configuration)
+            .changing_since
+            .is_some();
+        let stored = self
+            .attempt
+            .stored_system()
+            .filter(|_| has_begun && *installation == Installation::Skip);
+        match (self.build_from_source(installation).await, stored) {
+            (Err(error @ (StepError::Mirror(_) | StepError::Nix(_))), Some(system)) => {
+                let reason = error.reason(self.step).as_str();
+                tracing::warn!(%system, reason, "cannot build the system again; using the one on the host");
+                let built = Built {
+                    system,
+                    is_on_host: true,
+                    deferred: None,
+                    disko_script: None,
+                    layout: Layout::default(),
+                    boot: Declared::default(),
+                };
+                Ok((built, self.reconciler.workspaces.empty()?))
+            }
+            (result, _) => result,
+        }
+    }
+
+    async fn build_from_source(
+        &mut self,
+        installation: &Installation,
+    ) -> Result<(Built, Workspace), StepError> {
+        self.enter(Step::Source).await?;
+        let export = self.cancellable(self.export()).await?;
+
+        self.enter(Step::Files).await?;
+        let workspace = self
+            .cancellable(self.create_workspace(export.path()))
+            .await?;
+        self.revisions = export.revisions();
+        drop(export);
+
+        self.enter(Step::Evaluate).await?;
+        let evaluated = self.cancellable(self.evaluate(&workspace)).await?;
+
+        self.enter(Step::Build).await?;
+        let build = self.build(evaluated, installation, &workspace);
+        let built = self.cancellable(build).await?;
+
+        Ok((built, workspace))
+    }
+
     /// Builds the system, and the disko script if that was evaluated. A local build is tried first even if the host
     /// has another architecture, because only Nix knows whether it has a remote builder for it.
-    pub(super) async fn build(
+    async fn build(
         &self,
         evaluated: Evaluated,
         installation: &Installation,

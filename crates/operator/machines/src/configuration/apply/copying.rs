@@ -41,6 +41,7 @@ impl Run<'_> {
         Ok(StagedSystem {
             commit: self.attempt.desired.commit.to_string(),
             system_path: system.to_string(),
+            configuration_hash: Some(self.attempt.desired.configuration_hash.clone()),
             kubernetes_version: nix.kubernetes_version(system, &self.redactor).await,
         })
     }

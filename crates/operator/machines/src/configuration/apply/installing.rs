@@ -21,11 +21,10 @@ use super::super::workspace::Workspace;
 use super::building::Built;
 use super::sessions::RECONNECT;
 use super::{Run, StepError};
-use crate::claim;
-use crate::facts;
-use crate::nix::NixError;
 use crate::nix::anywhere::layout::Layout;
 use crate::nix::anywhere::{self, MARKER_PATH, Payload};
+use crate::nix::{NixError, StepProgress};
+use crate::{claim, facts};
 
 /// Maximum time from the installer's final reboot until the SSH server responds. Servers can spend
 /// many minutes on memory tests.
@@ -236,7 +235,10 @@ impl Run<'_> {
         let on_line = |line: &str| {
             tracing::info!(namespace, name, machine, line, "nixos-anywhere");
             if let Some(phase) = anywhere::phase(line) {
-                self.progress_sender.send_replace(Some(phase.to_owned()));
+                self.progress_sender.send_replace(Some(StepProgress {
+                    text: phase.to_owned(),
+                    percent: None,
+                }));
             }
         };
         self.reconciler

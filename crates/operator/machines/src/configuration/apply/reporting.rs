@@ -9,6 +9,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::Run;
+use crate::nix::StepProgress;
 
 /// Interval between status writes. The first write waits this long too, so a short step writes no
 /// progress at all.
@@ -35,14 +36,16 @@ impl Run<'_> {
         tokio::join!(work, report).0
     }
 
-    async fn report(&self, progress: Option<String>) {
+    async fn report(&self, progress: Option<StepProgress>) {
+        let (progress, percent) = progress.map(|it| (it.text, it.percent)).unzip();
         let (namespace, name) = (
             self.configuration.namespace(),
             self.configuration.name_any(),
         );
         tracing::info!(namespace, name, step = ?self.step, progress, "in progress");
         let mut status = self.progress.status().clone();
-        status.last_attempt.get_or_insert_default().progress = progress;
+        let attempt = status.last_attempt.get_or_insert_default();
+        (attempt.progress, attempt.percent) = (progress, percent.flatten());
         let client = &self.reconciler.context.client;
         if let Err(error) = status::apply(
             client,

@@ -96,6 +96,7 @@ mod tests {
             system_path: Some(path("deployed")),
             running_system_path: Some(path("running")),
             staged: Some(StagedSystem {
+                configuration_hash: None,
                 commit: String::new(),
                 system_path: path("staged"),
                 kubernetes_version: None,

@@ -5,18 +5,16 @@
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use nico_api::labels::{
-    ADOPTED, CHANGING_SINCE, CLUSTER, FAILED_ROLLOUT, NONDISRUPTIVE_GENERATION, RESTORED, ROLE,
-    permit_expiry,
-};
+use nico_api::labels::{ADOPTED, CLUSTER, RESTORED, ROLE};
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::{Outcome, Step};
+use nico_api::node_change::NodeChange;
 use nico_api::{Machine, NixosConfiguration};
 
 use super::super::desired::Desired;
 use super::super::drift;
 use super::super::observe::Observed;
-use super::super::progress::Progress;
+use super::super::progress::{Progress, Refusal};
 use super::{
     Apply, Plan, RequeuePolicy, attempt, has_applied, hold, is_attempt_for, is_up_to_date, report,
     report_ready, status,
@@ -45,17 +43,16 @@ pub(in super::super) enum Permission {
 
 impl Permission {
     pub(super) fn of(configuration: &NixosConfiguration) -> Self {
-        let annotations = configuration.annotations();
-        let nondisruptive = annotations.get(NONDISRUPTIVE_GENERATION);
-        let nondisruptive = nondisruptive.and_then(|generation| generation.parse().ok());
+        let record = NodeChange::without_previous(configuration);
+        let nondisruptive = record.nondisruptive_generation;
         let has_drifted = status(configuration).and_then(drift::reported_at).is_some();
         if !is_running_node(configuration) {
             Self::Any
         } else if nondisruptive.is_some() && nondisruptive == configuration.metadata.generation {
             Self::Nondisruptive
-        } else if !annotations.contains_key(CHANGING_SINCE) {
+        } else if record.changing_since.is_none() {
             Self::Verify
-        } else if has_drifted && !annotations.contains_key(FAILED_ROLLOUT) {
+        } else if has_drifted && record.failure.is_none() {
             Self::Any
         } else {
             Self::Turn
@@ -76,7 +73,9 @@ pub(super) fn is_running_node(configuration: &NixosConfiguration) -> bool {
 /// Returns whether the host must not be disrupted, because its cluster has not checked that recently. A reset
 /// needs no permit: the machine has already left the cluster.
 pub(in super::super) fn lacks_permit(configuration: &NixosConfiguration, now: Timestamp) -> bool {
-    let has_expired = match permit_expiry(configuration) {
+    let record = NodeChange::of(configuration);
+    let has_expired = match record.permit {
+        _ if record.unreadable.is_some() => true,
         Some(expiry) => expiry <= now,
         None => configuration.owning_cluster().is_some(),
     };
@@ -128,7 +127,7 @@ pub(super) fn plan(
     let is_settled = was_drifted || progress.is_activated();
     match drift::of(progress.status(), machine, request.action, may_reboot) {
         Some(drift) if is_settled => {
-            progress.drifted(&format!("{drift}; {LEFT_TO_THE_CLUSTER}"), now);
+            progress.system_drifted(&format!("{drift}; {LEFT_TO_THE_CLUSTER}"), now);
             if !was_drifted {
                 progress.unstage();
             }
@@ -178,6 +177,28 @@ impl Apply {
         self.permission != Permission::Any
     }
 
+    /// Returns the system on the host with which a change that has begun is finished or undone if its source is
+    /// unavailable: the staged one, the applied one, or the one before that.
+    pub(in super::super) fn stored_system(&self) -> Option<StorePath> {
+        let (status, desired) = (self.progress.status(), &self.desired);
+        let applied = self.progress.applied_system();
+        let mut stored = [&status.staged, &applied, &status.previous]
+            .into_iter()
+            .flatten();
+        let system = stored.find(|it| {
+            it.commit == desired.commit.as_str()
+                && it
+                    .configuration_hash
+                    .iter()
+                    .all(|it| *it == desired.configuration_hash)
+        })?;
+        system
+            .system_path
+            .parse()
+            .ok()
+            .filter(|_| !desired.request.hold)
+    }
+
     /// Returns whether the attempt ends without an activation once [`Self::refusal`] has found nothing.
     pub(in super::super) fn only_verifies(&self) -> bool {
         self.permission == Permission::Verify
@@ -195,7 +216,11 @@ impl Apply {
     }
 
     /// Returns the reason why `system` must not be activated on a host in this state.
-    pub(in super::super) fn refusal(&self, host: &HostState, system: &StorePath) -> Option<String> {
+    pub(in super::super) fn refusal(
+        &self,
+        host: &HostState,
+        system: &StorePath,
+    ) -> Option<Refusal> {
         let status = self.progress.status();
         let runs = |system: &StorePath| host.runs(system, self.desired.request.action);
         let has = |path: Option<&String>, may_await_reboot: bool| {
@@ -219,7 +244,7 @@ impl Apply {
         let cause = match self.permission {
             Permission::Any => return None,
             Permission::Nondisruptive if host.has_outdated_token => {
-                drift::OUTDATED_TOKEN.to_owned()
+                "the machine does not use the cluster's join token, and restoring it restarts Kubernetes".to_owned()
             }
             Permission::Turn | Permission::Nondisruptive if runs(system) || runs_applied => {
                 return None;
@@ -236,6 +261,9 @@ impl Apply {
                 format!("the machine does not run {system}: {}", host.describe())
             }
         };
-        Some(format!("{cause}; {LEFT_TO_THE_CLUSTER}"))
+        Some(Refusal {
+            message: format!("{cause}; {LEFT_TO_THE_CLUSTER}"),
+            is_for_token: self.permission == Permission::Nondisruptive && host.has_outdated_token,
+        })
     }
 }

@@ -9,7 +9,21 @@ use nico_api::reason::ConfigurationReason as Reason;
 
 use super::Progress;
 
+/// The reason why a system must not be activated before the machine's turn.
+#[derive(Debug, PartialEq, Eq)]
+pub(in super::super) struct Refusal {
+    pub(in super::super) message: String,
+    /// Whether the join token was edited on the host, or its readers were not restarted.
+    pub(in super::super) is_for_token: bool,
+}
+
 impl Progress {
+    /// Records drift that the facts show, and that later facts can end.
+    pub(in super::super) fn system_drifted(&mut self, message: &str, now: Timestamp) {
+        self.status.outdated_token = None;
+        self.drifted(message, now);
+    }
+
     /// Records that the host no longer runs the applied system.
     pub(in super::super) fn drifted(&mut self, message: &str, now: Timestamp) {
         for kind in [ACTIVATED, READY] {
@@ -31,7 +45,9 @@ impl Progress {
     }
 
     /// Ends an attempt that would have changed the host outside its turn in the cluster.
-    pub(in super::super) fn refuse(&mut self, message: &str, now: Timestamp) {
+    pub(in super::super) fn refuse(&mut self, refusal: &Refusal, now: Timestamp) {
+        let message = refusal.message.as_str();
+        self.status.outdated_token = refusal.is_for_token.then_some(true);
         if let Some(attempt) = &mut self.status.last_attempt {
             attempt.step = Some(Step::Activate);
             attempt.finished_at = Some(Time(now));

@@ -64,6 +64,8 @@ pub struct Record {
     pub has_script_failed: bool,
     /// Whether the failed system was kept because the host is an etcd member.
     pub is_kept_for_etcd: bool,
+    /// The error of the boot loader, if the rollback could not restore the boot default.
+    pub boot_default_error: Option<String>,
     /// The output of the activation up to the failure.
     pub output: String,
 }
@@ -147,11 +149,7 @@ impl Record {
                 ),
             },
             Some(Cause::Switch) => format!("switch-to-configuration exited with code {status}"),
-            Some(Cause::Units) => format!(
-                "units failed after the activation: {} (switch-to-configuration exited with \
-                 code {status})",
-                self.broken.join(", ")
-            ),
+            Some(Cause::Units) => format!("{} failed", self.broken.join(", ")),
             Some(Cause::Refused) => {
                 "the running system cannot switch to the new system without a reboot".to_owned()
             }
@@ -167,7 +165,9 @@ impl Record {
             ),
             Some(Cause::Record) => "the host could not write its activation record".to_owned(),
             Some(Cause::Killed) => "the rollback guard on the host was killed".to_owned(),
-            Some(Cause::Rebooted) => nico_api::explanation::REBOOTED.to_owned(),
+            Some(Cause::Rebooted) => {
+                "the host rebooted before the activation was confirmed".to_owned()
+            }
             None => "the host did not report a cause".to_owned(),
         };
         let script = self.has_script_failed.then(|| SCRIPT_FAILED.to_owned());
@@ -177,7 +177,15 @@ impl Record {
                 self.lost.join(", ")
             )
         });
-        let parts: Vec<String> = [cause].into_iter().chain(script).chain(lost).collect();
+        let boot = self.boot_default_error.as_ref().map(|error| {
+format!("do not reboot the host, because its old boot default could not be restored ({error})")
+});
+        let parts: Vec<String> = [cause]
+            .into_iter()
+            .chain(boot)
+            .chain(script)
+            .chain(lost)
+            .collect();
         self.with_output(parts.join("; "))
     }
 
@@ -280,6 +288,7 @@ pub(super) fn read(stdout: &str) -> HostState {
                 broken: split_words(fact("record.broken")),
                 lost: split_words(fact("record.lost")),
                 has_script_failed: fact("record.script").is_some(),
+                boot_default_error: fact("record.unrestored").map(str::to_owned),
                 is_kept_for_etcd: fact("record.stays") == Some("etcd"),
                 output: output.collect::<Vec<_>>().join("\n"),
             })

@@ -6,10 +6,10 @@ use nico_api::labels;
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::conditions::{READY, STALLED};
 use nico_api::nixos_configuration::{RebootPolicy, StagedSystem};
+use nico_api::node_change::NodeChange;
 use nico_api::reason::ConfigurationReason as Reason;
 use nico_cluster_plan::action::Action;
 use nico_cluster_plan::observed::{Etcd, EtcdMember, Node, View, Workload};
-use nico_cluster_plan::plan::annotations::RolloutAnnotations;
 use nico_cluster_plan::plan::drift;
 use nico_cluster_plan::plan::readiness::{
     ApplyError, ConfigurationState, configuration_state, has_run,
@@ -39,7 +39,7 @@ impl World<'_> {
             }
             _ => return None,
         };
-        let is_staged = progress.message.starts_with(Reason::Staged.as_str());
+        let is_staged = progress.reason == Some(Reason::Staged);
         if !matches!(progress.error, ApplyError::None | ApplyError::NotPermitted) || is_staged {
             return None;
         }
@@ -48,7 +48,7 @@ impl World<'_> {
         let is_available = host.is_some_and(|it| it.is_discoverable() && !it.is_in_maintenance());
         let expected = self.expected.get(&machine).cloned().unwrap_or_default();
         let (has_run, has_drifted) = (has_run(configuration), drift::is_reported(configuration));
-        let annotations = RolloutAnnotations::of(configuration);
+        let annotations = NodeChange::of(configuration);
         let (spec, generation) = (&configuration.spec, configuration.metadata.generation);
         let status = configuration.status.get_or_insert_default();
         let running = status.system_path.get_or_insert_default().clone();
@@ -61,6 +61,7 @@ impl World<'_> {
             (ConditionStatus::False, Reason::MachineNotReachable, message)
         } else if spec.hold {
             status.staged = Some(StagedSystem {
+                configuration_hash: None,
                 commit: spec.reference.clone(),
                 system_path: system_path.clone(),
                 kubernetes_version: expected.to.clone(),

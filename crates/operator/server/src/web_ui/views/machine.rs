@@ -5,9 +5,9 @@ use maud::{Markup, html};
 use nico_api::nixos_configuration::conditions::{
     ACTIVATED, BUILT, COPIED, EVALUATED, SOURCE_READY,
 };
+use nico_api::node_change::NodeChange;
 use nico_api::reason::MachineReason;
 use nico_api::{Machine, NixosConfiguration, condition};
-use nico_clusters::plan::annotations::RolloutAnnotations;
 use nico_clusters::report::inventory::Entry;
 use nico_enrolment::{Error, manifests};
 use nico_terminal::tree::Tone;
@@ -222,7 +222,7 @@ impl Reports<'_> {
         // A log belongs to a failed attempt, to the failure that stopped a rollout, or to a warning.
         let messages = [
             status.and_then(|it| it.last_attempt.as_ref()?.message.clone()),
-            RolloutAnnotations::without_previous(configuration)
+            NodeChange::without_previous(configuration)
                 .failure
                 .map(|it| it.message),
             status.and_then(|it| it.remark.clone()),

@@ -77,7 +77,9 @@ impl Problem {
 pub(super) fn describe(explanation: &Explanation, notice: &Notice) -> String {
     let location = notice.location.as_ref().map(|it| format!(" (at {it})"));
     let headline = format!("{}{}", notice.headline(), location.unwrap_or_default());
-    match explanation.notices.first() == Some(notice) {
+    // A host that is down has an issue of its own.
+    let mut notices = explanation.notices.iter();
+    match notices.find(|it| it.reason != Reason::NodesNotReady.as_str()) == Some(notice) {
         true => format!(
             "{}. {}",
             headline.trim_end_matches('.'),
@@ -117,18 +119,18 @@ fn detect(context: &Context<'_>, found: &mut Found) {
     let mut all = Vec::from_iter(explained);
     for cluster in &world.clusters {
         let problems = [
-            control_plane::unreachable(context, cluster),
-            control_plane::api_servers(context, cluster),
-            not_ready(context, cluster),
-            control_plane::degraded_etcd(context, cluster),
+            (control_plane::unreachable(context, cluster), false),
+            (control_plane::api_servers(context, cluster), false),
+            (not_ready(context, cluster), true),
+            (control_plane::degraded_etcd(context, cluster), false),
         ];
-        for problem in problems.into_iter().flatten() {
+        for (problem, is_summary) in problems {
+            let Some(problem) = problem else { continue };
             // `Ready` repeats the reason of another condition.
             let object = cluster.reference();
             let is_known = |(other, known): &(ObjectRef, Problem)| {
                 *other == object
-                    && (known.reason == problem.reason
-                        || known.fix.is_some() && problem.message.starts_with(NOT_READY))
+                    && (known.reason == problem.reason || known.fix.is_some() && is_summary)
             };
             if !all.iter().any(is_known) {
                 all.push((object, problem));
@@ -147,8 +149,6 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         }
     }
 }
-
-const NOT_READY: &str = "is not Ready";
 
 /// A cluster that does not become Ready although no rollout runs. Any of its machines may be the cause.
 fn not_ready(context: &Context<'_>, cluster: &Cluster) -> Option<Problem> {
@@ -174,6 +174,12 @@ fn not_ready(context: &Context<'_>, cluster: &Cluster) -> Option<Problem> {
     let suspects = configurations
         .map(Configuration::reference)
         .chain(machines.map(Machine::reference));
-    (cluster.is_observed() && !is_rolling && !cluster.is_paused())
-        .then(|| Problem::new(Severity::Critical, NOT_READY, ready, suspects.collect()))
+    (cluster.is_observed() && !is_rolling && !cluster.is_paused()).then(|| {
+        Problem::new(
+            Severity::Critical,
+            "is not Ready",
+            ready,
+            suspects.collect(),
+        )
+    })
 }

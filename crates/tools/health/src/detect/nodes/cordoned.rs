@@ -22,7 +22,8 @@ fn detect(context: &Context<'_>, found: &mut Found) {
     {
         let since = super::cordoned_since(node);
         let metadata = &node.metadata;
-        let by_nico = metadata.annotation(nico_api::labels::CORDONED) == Some("true");
+        let by_nico = nico_api::node_change::Drain::in_annotations(&metadata.annotations)
+            .is_some_and(|it| it.cordoned);
         let machines = context.world.machines.iter();
         let mut own = machines.filter(|machine| machine.metadata.name == metadata.name);
         let is_on_purpose = by_nico || own.any(crate::facts::nico::Machine::is_in_maintenance);

@@ -53,10 +53,8 @@ fn detect(context: &Context<'_>, found: &mut Found) {
 
 /// Whether a rollout has the machine of a Node in hand.
 fn is_in_hand(context: &Context<'_>, node: &Node) -> bool {
-    let is_drained = node
-        .metadata
-        .annotation(nico_api::labels::DRAINING_SINCE)
-        .is_some();
+    let is_drained =
+        nico_api::node_change::Drain::in_annotations(&node.metadata.annotations).is_some();
     let configurations = context.world.configurations.iter();
     let mut own = configurations.filter(|one| one.spec.machine_ref.name == node.metadata.name);
     is_drained || own.any(Configuration::is_changing_its_machine)

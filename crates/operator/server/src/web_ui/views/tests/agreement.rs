@@ -1,6 +1,8 @@
 //! `nico status`, `nico machines`, `nico plan`, `nico health` and the web UI say the same about a cluster. The
 //! objects are those that the planner writes.
 
+mod causes;
+
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 use nico_api::condition::{self, ConditionStatus};
@@ -116,8 +118,7 @@ impl Case {
     }
 
     fn fail_to_activate(&mut self) -> &mut Self {
-        let message = "the host rolled back from @-nixos-system-NAME to its previous system: units failed after the \
-                       activation: k3s.service (switch-to-configuration exited with code 4)";
+        let message = "k3s.service failed\nthe host rolled back to its previous system";
         let log = "k3s.service logged:\nError: unknown flag: --max-pod";
         self.push().advance();
         self.fail(&["w-01"], ["Activate", "RolledBack"], message, log)
@@ -189,6 +190,15 @@ impl Case {
                 );
             }
             status.phase = Some(Phase::Failed);
+            let members = Vec::from_iter(
+                ALL[..3]
+                    .iter()
+                    .map(|it| json!({"id": "1", "name": it, "healthy": false})),
+            );
+            status.etcd = serde_json::from_value(json!({"members": members})).unwrap();
+            status.outage =
+                serde_json::from_value(json!({"cause": "QuorumLost", "lostMembers": ALL[1..3]}))
+                    .unwrap();
         }
         cluster.status = Some(status);
         (cluster.labels_mut()).extend(

@@ -28,7 +28,7 @@ pub(super) enum At {
     Available,
     Unreachable,
     /// At a step of its first configuration, with the step's progress.
-    Joining(&'static str, Option<&'static str>),
+    Joining(&'static str, Option<(&'static str, i64)>),
     Failed(&'static str, &'static str),
     Staged,
     Activating,
@@ -130,7 +130,8 @@ fn configuration(index: usize, name: &str, at: At) -> Value {
         "spec": {"flake": format!("#{name}"), "ref": NEW, "machineRef": {"name": name}, "hold": matches!(at, At::Staged | At::Failed(..))},
         "status": {
             "observedGeneration": 1, "appliedCommit": applied, "lastAppliedTime": applied.map(|_| ago(60)), "conditions": conditions,
-            "lastAttempt": {"commit": NEW, "startedAt": ago(255), "step": step, "outcome": outcome, "message": message, "progress": progress},
+            "lastAttempt": {"commit": NEW, "startedAt": ago(255), "step": step, "outcome": outcome, "message": message,
+                            "progress": progress.map(|it| it.0), "percent": progress.map(|it| it.1)},
         },
     })
 }

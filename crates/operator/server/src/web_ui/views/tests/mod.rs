@@ -222,8 +222,8 @@ fn a_rollout_shows_the_commit_and_each_machine_at_its_step() {
 #[test]
 fn a_new_cluster_shows_the_progress_of_builds_and_copies() {
     let (build, copy) = (
-        At::Joining("Build", Some("building etc, 31 of 40")),
-        At::Joining("Copy", Some("45% of 1.2 GB, 88 MB/s")),
+        At::Joining("Build", Some(("building etc, 31 of 40", 75))),
+        At::Joining("Copy", Some(("45% of 1.2 GB, 88 MB/s", 45))),
     );
     let visit = Visit::at([
         At::Done,
@@ -237,7 +237,7 @@ fn a_new_cluster_shows_the_progress_of_builds_and_copies() {
     let page = visit.cluster("forming", |it| it.rollout());
     assert_shows(&page, &["Creating the cluster", "1 / 7"]);
     assert_eq!(lane(&page, "cp-03"), "done done running - -");
-    assert!(page.contains(r#"value="45" max="100""#) && page.contains(r#"value="30" max="40""#));
+    assert!(page.contains(r#"value="45" max="100""#) && page.contains(r#"value="75" max="100""#));
 }
 
 #[test]

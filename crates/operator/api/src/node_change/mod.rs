@@ -1,0 +1,151 @@
+//! The record of a node's change, which the cluster controller writes, and all controllers and views read.
+//!
+//! The record is stored in annotations, because they survive a restore of the management cluster: on the
+//! NixosConfiguration for an update or a removal, and on the MachineOperation for a restart or a reboot. The [`Drain`]
+//! is on the Node, so that one write also cordons it. [`labels`](crate::labels) defines the names of these annotations
+//! for other programs, and only this module uses them.
+
+mod encoding;
+mod failure;
+pub mod health_check;
+
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use k8s_openapi::jiff::Timestamp;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::NixosConfigurationSpec;
+pub use encoding::{Unreadable, health_check_patch, permit_patch};
+pub use failure::{FailedStep, Failure};
+use health_check::HealthCheck;
+
+/// The stored state of a change of one node.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct NodeChange {
+    /// The kind of change, which follows from the object that has the record.
+    pub kind: Kind,
+    /// The spec that the machine ran before the rollout, and to which it is rolled back.
+    pub previous: Option<Arc<NixosConfigurationSpec>>,
+    /// The time until which the result of the disruption check holds.
+    pub permit: Option<Timestamp>,
+    /// The time at which the host was told to act.
+    pub changing_since: Option<Timestamp>,
+    /// The time after which the host stops an activation that hangs.
+    pub activation_timeout: Option<Duration>,
+    /// A generation of the configuration that is expected to restart nothing.
+    pub nondisruptive_generation: Option<i64>,
+    /// The evidence that the node is healthy afterwards.
+    pub health_check: HealthCheck,
+    /// The failure of a rollout on the machine.
+    pub failure: Option<Failure>,
+    /// The time that the phases took. It is shown to users, and decides nothing.
+    pub durations: Durations,
+    /// The first annotation that cannot be read. The other fields are then incomplete, and must not be written back.
+    pub unreadable: Option<Unreadable>,
+}
+
+impl Eq for NodeChange {}
+
+/// The kinds of changes that take a node out of service.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Kind {
+    /// The machine activates another system.
+    #[default]
+    Update,
+    /// Kubernetes is restarted on the machine.
+    Restart,
+    /// The host is rebooted.
+    Reboot,
+    /// The machine or its etcd member leaves the cluster.
+    Removal,
+}
+
+/// The phases of every change, in order.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+pub enum Phase {
+    /// The change waits for the disruption check.
+    Permit,
+    /// Pods are being evicted.
+    Drain,
+    /// The host is being changed.
+    Act,
+    /// The health check or the gates are running.
+    Verify,
+    /// The node returns to service, or its machine is released.
+    Finish,
+    /// The change has failed, and the node returns to its earlier state.
+    Undo,
+}
+
+/// A drain that NICO started.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Drain {
+    /// The start time.
+    pub since: Timestamp,
+    /// The hash of the rollout that started the drain.
+    pub attempt: String,
+    /// Whether NICO cordoned the Node; false if it was already cordoned.
+    pub cordoned: bool,
+}
+
+/// The durations of a machine's last update, in seconds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Durations {
+    /// From the start of the drain to the activation; `None` if the Node was not drained.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub drain: Option<i64>,
+    /// From the end of the activation to the end of the health check.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub verify: Option<i64>,
+}
+
+impl NodeChange {
+    /// The phase of the change. It is not stored, because it also depends on two observations: the Node's `drain` for
+    /// this change, and whether the status of the object says that the host `has_acted`.
+    pub fn phase(&self, drain: Option<&Drain>, has_acted: bool) -> Phase {
+        let is_verified = self.health_check.has_passed() && self.health_check.gates.is_none();
+        match self.changing_since {
+            _ if self.failure.is_some() => Phase::Undo,
+            None if drain.is_some() => Phase::Drain,
+            None => Phase::Permit,
+            Some(_) if !has_acted => Phase::Act,
+            Some(_) if is_verified => Phase::Finish,
+            Some(_) => Phase::Verify,
+        }
+    }
+
+    /// Whether the update that starts now has no healthy state to compare with.
+    pub fn is_repair(&self) -> bool {
+        let check = &self.health_check;
+        self.changing_since.is_some()
+            && self.previous.is_some()
+            && check.before.is_none()
+            && !check.has_passed()
+    }
+
+    /// A copy of the previous spec.
+    pub fn previous(&self) -> Option<NixosConfigurationSpec> {
+        self.previous.as_deref().cloned()
+    }
+
+    /// Whether a rollout has left its previous spec or its failure.
+    pub fn has_records(&self) -> bool {
+        self.previous.is_some() || self.failure.is_some()
+    }
+
+    /// Records `previous` as the spec that the machine ran before the rollout.
+    #[must_use]
+    pub fn with_previous(self, previous: &NixosConfigurationSpec) -> Self {
+        Self {
+            previous: Some(Arc::new(previous.clone())),
+            ..self
+        }
+    }
+}

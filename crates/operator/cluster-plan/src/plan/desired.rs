@@ -1,0 +1,20 @@
+//! What is desired: the machines of the cluster, and what each of them should run.
+//!
+//! - [`selection`] chooses the machines; [`leaving`] finds those that are no longer chosen
+//! - [`adoption`] and [`takeover`] verify a cluster that is running already
+//! - [`configuration`] builds each NixosConfiguration, with its [`installation`], its join target ([`cluster_init`]), its
+//!   [`reboots`] and the commit of a [`rollback`]; [`attempt`] identifies the rollout
+//! - [`restart`] finds the machines that need one; [`renewal`] chooses the kubeconfig
+
+pub mod adoption;
+pub mod attempt;
+pub mod cluster_init;
+pub mod configuration;
+pub mod installation;
+pub(crate) mod leaving;
+pub(crate) mod reboots;
+pub mod renewal;
+pub mod restart;
+pub mod rollback;
+pub mod selection;
+pub(crate) mod takeover;

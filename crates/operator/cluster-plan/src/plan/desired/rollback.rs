@@ -1,0 +1,123 @@
+//! Rollbacks: an annotation pins a cluster to an earlier commit until its `ref` resolves to a new one.
+//!
+//! The pin only replaces the desired commit, so a rollback is staged, ordered and checked like any
+//! other rollout.
+
+use kube::ResourceExt;
+use nico_api::KubernetesCluster;
+use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult, Rollback};
+use nico_api::labels::ROLLBACK;
+use nico_api::names::CommitId;
+
+use crate::action::Action;
+use crate::naming::short;
+use crate::observed::{Observed, Source};
+use crate::plan::known::version::Version;
+
+/// A rollback that a user is about to request.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Proposal {
+    /// The value of the annotation. It does not allow a downgrade.
+    pub rollback: Rollback,
+    /// The deployment that the cluster is at.
+    pub current: HistoryEntry,
+    /// The deployment that the cluster returns to.
+    pub target: HistoryEntry,
+    /// The current and the earlier Kubernetes version, if the history shows a downgrade.
+    pub downgrade: Option<(String, String)>,
+}
+
+/// Returns the rollback in a cluster's annotation. One that cannot be parsed counts as absent.
+pub fn requested(cluster: &KubernetesCluster) -> Option<Rollback> {
+    let rollback: Rollback = serde_json::from_str(cluster.annotations().get(ROLLBACK)?).ok()?;
+    rollback.commit.parse::<CommitId>().ok().map(|_| rollback)
+}
+
+/// Returns the requested rollback, if the source still resolves to the commit that it replaces.
+pub fn active(observed: &Observed) -> Option<Rollback> {
+    let Source::Resolved { commit, .. } = &observed.source else {
+        return None;
+    };
+    requested(&observed.cluster).filter(|rollback| rollback.instead_of == commit.as_str())
+}
+
+/// Removes an annotation that has no effect any more, so that it cannot take effect again if the
+/// `ref` returns to the commit that was rolled back.
+pub(crate) fn expiry(observed: &Observed) -> Option<Action> {
+    let is_over = observed.cluster.annotations().contains_key(ROLLBACK)
+        && matches!(observed.source, Source::Resolved { .. })
+        && active(observed).is_none();
+    is_over.then_some(Action::EndRollback)
+}
+
+/// Chooses the commit to roll back to: the one in the history that starts with `to`, or else the last
+/// one that every node ran and that has not been rolled back since. A rollback that has not succeeded
+/// yet keeps its commit, so that repeating the request retries it.
+///
+/// # Errors
+/// The reason why there is no such commit, with advice.
+pub fn propose(cluster: &KubernetesCluster, to: Option<&str>) -> Result<Proposal, String> {
+    let status = cluster.status.clone().unwrap_or_default();
+    let history = &status.history;
+    let current = history.first().ok_or(
+        "it has no history yet; wait until the operator has reconciled it, or upgrade the operator",
+    )?;
+    let head = status.rollback.map(|rollback| rollback.instead_of);
+    let head = head.unwrap_or_else(|| current.commit.clone());
+    let is_unfinished = current.rollback_of.is_some() && current.result != HistoryResult::Succeeded;
+    let target = match to {
+        Some(prefix) => find(history, prefix)?,
+        None if is_unfinished => find(history, &current.commit)?,
+        None => previous(history).ok_or(
+            "its history has no earlier commit that every node ran; choose one with --to, or revert the commit in Git",
+        )?,
+    };
+    if target.commit == head {
+        return Err(format!(
+            "{} is its newest commit; use --cancel to end a rollback",
+            short(&head)
+        ));
+    }
+    let version = |entry: &HistoryEntry| Version::read(entry.kubernetes_version.as_deref()?);
+    let downgrade = (history.iter().find_map(version).zip(version(target)))
+        .filter(|(from, to)| to < from)
+        .map(|(from, to)| (from.to_string(), to.to_string()));
+    Ok(Proposal {
+        rollback: Rollback {
+            commit: target.commit.clone(),
+            instead_of: head,
+            allow_downgrade: false,
+        },
+        current: current.clone(),
+        target: target.clone(),
+        downgrade,
+    })
+}
+
+fn previous(history: &[HistoryEntry]) -> Option<&HistoryEntry> {
+    let mut abandoned = vec![&history.first()?.commit];
+    history.iter().find(|entry| {
+        abandoned.extend(&entry.rollback_of);
+        entry.result == HistoryResult::Succeeded && !abandoned.contains(&&entry.commit)
+    })
+}
+
+/// Finds the entry of a commit, preferring one that succeeded.
+fn find<'a>(history: &'a [HistoryEntry], prefix: &str) -> Result<&'a HistoryEntry, String> {
+    let start = prefix.trim().to_lowercase();
+    let matches = |entry: &&HistoryEntry| !start.is_empty() && entry.commit.starts_with(&start);
+    let found = Vec::from_iter(history.iter().filter(matches));
+    let Some(first) = found.first() else {
+        return Err(format!(
+            "its history has no commit {prefix:?}; run `nico history` to list the commits"
+        ));
+    };
+    if found.iter().any(|entry| entry.commit != first.commit) {
+        return Err(format!(
+            "more than one commit starts with {start}; use more digits"
+        ));
+    }
+    let mut found = found.iter();
+    let succeeded = found.find(|entry| entry.result == HistoryResult::Succeeded);
+    Ok(succeeded.unwrap_or(first))
+}

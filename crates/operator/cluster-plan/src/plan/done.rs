@@ -1,0 +1,17 @@
+//! What is done: the next actions.
+//!
+//! - [`assessment`] gives what is known and desired to the [`rollout`], or to a [`restore`], which takes its place
+//! - [`actions`] orders their steps among claims, [`secret_actions`], [`backups`], [`defragmentation`] and the
+//!   [`recreation`] of deleted configurations
+//! - [`requests`] builds MachineOperations; [`deletion`] plans for a cluster that is being deleted
+
+pub(crate) mod actions;
+pub(crate) mod assessment;
+pub(crate) mod backups;
+pub(crate) mod defragmentation;
+pub mod deletion;
+pub(crate) mod recreation;
+pub(crate) mod requests;
+pub(crate) mod restore;
+pub mod rollout;
+pub(crate) mod secret_actions;

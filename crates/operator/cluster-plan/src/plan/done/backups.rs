@@ -1,0 +1,186 @@
+//! Decides when a cluster's etcd is backed up, and what waits for that.
+//!
+//! The cluster only creates EtcdBackups. Their own controller takes, stores and deletes them.
+
+use std::cmp::Ordering;
+use std::time::Duration;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
+use nico_api::duration::has_elapsed;
+use nico_api::etcd_backup::{LastBackup, Trigger};
+use nico_api::kubernetes_cluster::Change;
+use nico_api::reason::ClusterReason as Reason;
+use nico_api::{EtcdBackup, NixosConfiguration, labels};
+
+use crate::action::Action;
+use crate::observed::Observed;
+
+use super::rollout::RolloutPlan;
+use crate::plan::known::history::last_status;
+use crate::plan::permitted::blocker::Blocker;
+
+const MIN_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The delays after a failed backup. A short one applies while a change waits.
+const RETRY: Duration = Duration::from_mins(10);
+const URGENT_RETRY: Duration = Duration::from_secs(30);
+
+/// The time between scheduled backups; `None` if there is no schedule.
+fn interval(observed: &Observed) -> Option<Duration> {
+    let interval = Duration::from(observed.cluster.spec.backup.as_ref()?.interval);
+    (!interval.is_zero()).then(|| interval.max(MIN_INTERVAL))
+}
+
+fn last_good(observed: &Observed) -> Option<&EtcdBackup> {
+    observed.backups.iter().rfind(|it| it.is_good())
+}
+
+/// The last backup that has ended, if it has failed.
+fn last_failure(observed: &Observed) -> Option<&EtcdBackup> {
+    let last = observed.backups.iter().rfind(|it| it.is_finished());
+    last.filter(|it| !it.is_good())
+}
+
+fn cause(failure: &EtcdBackup) -> String {
+    let message = failure.status.as_ref().and_then(|it| it.message.as_deref());
+    format!(
+        "backup {} failed: {}",
+        failure.name_any(),
+        message.unwrap_or_default()
+    )
+}
+
+/// What a change waits for if it needs a backup that was started at `since` or later; `None` if it need not wait.
+pub(crate) fn awaited(observed: &Observed, change: Trigger, since: Timestamp) -> Option<String> {
+    let is_recent = |it: &&EtcdBackup| match it.time().as_second().cmp(&since.as_second()) {
+        // Times in a status have whole seconds, so any other backup may have started before the change.
+        Ordering::Equal => it.spec.trigger == change,
+        order => order.is_gt(),
+    };
+    if observed.cluster.spec.backup.is_none() || last_good(observed).filter(is_recent).is_some() {
+        return None;
+    }
+    Some(match last_failure(observed).filter(is_recent) {
+        Some(failure) => format!("etcd has to be backed up first, and {}", cause(failure)),
+        None => "etcd is being backed up first".to_owned(),
+    })
+}
+
+/// Like [`awaited`], for the removal of a control plane node from a protected cluster. The change of the members has
+/// started a rollout, and a backup since then counts for an hour.
+pub(crate) fn before_removal(observed: &Observed, now: Timestamp) -> Option<String> {
+    let cluster = &observed.cluster;
+    let status = cluster
+        .status
+        .as_ref()
+        .filter(|_| cluster.spec.deletion_protection)?;
+    let started = status
+        .rollout
+        .as_ref()
+        .and_then(|it| it.started_at.as_ref());
+    let oldest = now - Duration::from_hours(1);
+    awaited(
+        observed,
+        Trigger::Removal,
+        started.map_or(oldest, |it| it.0.max(oldest)),
+    )
+}
+
+/// Requests a backup, unless one is in progress or has just failed.
+fn request(observed: &Observed, trigger: Trigger, now: Timestamp) -> Option<Action> {
+    let delay = match (trigger, interval(observed)) {
+        (Trigger::Schedule, Some(interval)) => RETRY.min(interval),
+        _ => URGENT_RETRY,
+    };
+    let failed_at = last_failure(observed).and_then(|it| it.status.as_ref()?.finished_at.clone());
+    let may_start = observed.backups.iter().all(EtcdBackup::is_finished)
+        && observed.restore.is_none()
+        && failed_at.is_none_or(|it| has_elapsed(it.0, delay, now));
+    let backup = EtcdBackup::request(&observed.cluster, trigger, now);
+    may_start.then(|| Action::RequestBackup(Box::new(backup)))
+}
+
+/// The backup that a running cluster needs now.
+pub(crate) fn due(observed: &Observed, rollout: &RolloutPlan, now: Timestamp) -> Option<Action> {
+    let mut blocked = rollout.blocked.iter();
+    if let Some(waiting) = blocked.find(|it| matches!(it.blocker, Blocker::BackupFirst(_))) {
+        let trigger = match waiting.change {
+            Change::Remove => Trigger::Removal,
+            _ => Trigger::Upgrade,
+        };
+        return request(observed, trigger, now);
+    }
+    let interval = interval(observed).filter(|_| last_status(observed).revision.is_some())?;
+    let is_due = last_good(observed).is_none_or(|it| has_elapsed(it.time(), interval, now));
+    request(observed, Trigger::Schedule, now).filter(|_| is_due)
+}
+
+/// The request and the message of a deletion that waits for its backup. A cluster whose API has never responded has
+/// nothing to lose, and the deletion of an adopted one changes no host.
+pub(crate) fn before_deletion(
+    observed: &Observed,
+    now: Timestamp,
+) -> Option<(Option<Action>, String)> {
+    let cluster = &observed.cluster;
+    let is_skipped = cluster
+        .annotations()
+        .get(labels::SKIP_BACKUP)
+        .is_some_and(|it| it == "true");
+    let mut configurations = observed.configurations.values();
+    let has_begun = observed.configurations.is_empty()
+        || configurations.any(NixosConfiguration::is_removal_approved);
+    let has_data = observed.has_responded() || last_status(observed).revision.is_some();
+    if is_skipped || has_begun || !has_data || cluster.spec.adopted {
+        return None;
+    }
+    let deleted = cluster.metadata.deletion_timestamp.as_ref()?.0;
+    let mut message = awaited(observed, Trigger::Deletion, deleted)?;
+    if last_failure(observed).is_some() {
+        message += &format!(
+            "; to go on without it, run `nico delete {} --skip-backup`",
+            observed.name()
+        );
+    }
+    Some((request(observed, Trigger::Deletion, now), message))
+}
+
+/// The value of `status.lastBackup`.
+pub(crate) fn last(observed: &Observed) -> Option<LastBackup> {
+    last_good(observed).map(|it| LastBackup {
+        name: it.name_any(),
+        time: Time(it.time()),
+        size: it.status.as_ref().and_then(|it| it.size).unwrap_or(0),
+    })
+}
+
+/// The reason and the message of the condition `BackedUp`; `None` if the spec asks for no backups.
+pub(crate) fn condition(observed: &Observed, now: Timestamp) -> Option<(Reason, String)> {
+    observed.cluster.spec.backup.as_ref()?;
+    if let Some(failure) = last_failure(observed) {
+        return Some((Reason::BackupFailed, cause(failure)));
+    }
+    let good = last_good(observed);
+    // A request that nothing takes up must not pass for the first backup.
+    let since = good.or(observed.backups.first()).map(EtcdBackup::time);
+    let late = since.zip(interval(observed));
+    let late = late.filter(|(since, interval)| has_elapsed(*since, *interval * 2, now));
+    Some(match (late, good) {
+        (Some((since, _)), _) => (
+            Reason::BackupOverdue,
+            format!("no backup has succeeded since {since:.0}"),
+        ),
+        (None, Some(good)) => (
+            Reason::BackupSucceeded,
+            format!("the last backup is {}", good.name_any()),
+        ),
+        (None, None) => (
+            Reason::NoBackupYet,
+            "etcd has not been backed up yet".to_owned(),
+        ),
+    })
+}
+
+#[cfg(test)]
+mod tests;

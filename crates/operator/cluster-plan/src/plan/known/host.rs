@@ -1,0 +1,83 @@
+//! The state of a machine's host.
+
+use k8s_openapi::jiff::Timestamp;
+use nico_api::etcd_restore::Mark;
+use nico_api::names::MachineName;
+use nico_api::nixos_configuration::Reboot;
+
+use crate::observed::components::Examination;
+
+use super::evidence::Evidence;
+use super::inventory::Inventory;
+use super::nodeless;
+
+/// The state of a host, apart from its Node.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Host {
+    /// Whether NICO can change the host: it is reachable over SSH, is not in maintenance, is not
+    /// the host of another Machine, and no restore keeps it out.
+    pub is_available: bool,
+    /// Whether a restore has emptied the host, which has not been seen in etcd since.
+    pub(crate) is_emptied: bool,
+    /// Whether the last probe over SSH has failed.
+    pub(crate) is_unreachable: bool,
+    /// The reboot during the last attempt to apply the configuration, and the end of that attempt.
+    pub(crate) reboot: Option<(Reboot, Option<Timestamp>)>,
+    /// Whether the host is a control plane that registers no Node.
+    pub is_nodeless: bool,
+    /// The version of the API server, if the host has no Node that reports one.
+    pub version: Option<String>,
+    /// The result of checking the control plane on the host, for the health check and the status.
+    pub(crate) control_plane: ControlPlane,
+    /// The reason why the inspection has failed or the control plane is not ready, for messages.
+    pub problem: String,
+    /// The components of the host and its Node; `None` if they were not examined.
+    pub components: Option<Examination>,
+}
+
+/// The state of the control plane on a host. The disruption check reads the [facts](super::facts) instead.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum ControlPlane {
+    #[default]
+    Unchecked,
+    ApiServerFails,
+    /// The API server is ready, but the controller manager, the scheduler or the virtual IP fails.
+    ComponentFails,
+    Works,
+}
+
+impl ControlPlane {
+    pub(crate) fn has_failed(self) -> bool {
+        matches!(self, Self::ApiServerFails | Self::ComponentFails)
+    }
+
+    pub(crate) fn serves_api(self) -> bool {
+        matches!(self, Self::ComponentFails | Self::Works)
+    }
+}
+
+impl Host {
+    pub(crate) fn of(inventory: &Inventory<'_>, name: &MachineName, evidence: &Evidence) -> Self {
+        let view = inventory.get(name);
+        let attempt = view
+            .configuration
+            .and_then(|it| it.status.as_ref()?.last_attempt.as_ref());
+        Self {
+            is_available: view.machine.is_some_and(|it| {
+                it.is_discoverable()
+                    && !it.is_in_maintenance()
+                    && it.duplicate().is_none()
+                    && !Mark::excludes(it)
+            }),
+            is_emptied: view.machine.is_some_and(Mark::is_rejoining),
+            is_unreachable: view.machine.is_some_and(|it| !it.is_discoverable()),
+            reboot: attempt
+                .and_then(|it| Some((it.reboot?, it.finished_at.as_ref().map(|it| it.0)))),
+            is_nodeless: view.is_nodeless,
+            version: (view.is_nodeless.then(|| nodeless::version(inventory, name))).flatten(),
+            control_plane: evidence.control_plane(),
+            problem: evidence.problem(),
+            components: inventory.observed.examinations.get(name).cloned(),
+        }
+    }
+}

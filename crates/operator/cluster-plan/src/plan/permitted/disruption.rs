@@ -1,0 +1,269 @@
+//! The disruption check: the only source of the [`Permit`] that every activation, reboot and removal needs.
+
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use nico_api::EtcdRestore;
+use nico_api::kubernetes_cluster::{Change, MaintenanceScope};
+use nico_api::node_change::Kind;
+
+use crate::plan::desired::restart::Need;
+use crate::plan::known::baseline;
+use crate::plan::known::certificates::Urgency;
+use crate::plan::known::disruptive_operation::Operation;
+use crate::plan::known::etcd::{Membership, Peer};
+use crate::plan::known::readiness::MachineState;
+
+use super::blocker::{Blocker, after, names, unreadable};
+use super::cluster::{ClusterState, RolloutNode};
+use super::input::RolloutInput;
+use super::{gates, join_rules, outage, removal_rules, restart_rules, suspects};
+
+/// Proof that a disruption has passed the check. It expires, because the cluster's health may change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Permit(Timestamp);
+
+impl Permit {
+    pub(crate) const LIFETIME: SignedDuration = SignedDuration::from_mins(2);
+
+    /// The override for the first node of a restore, whose plan a user has approved. There is no cluster to protect.
+    pub(in crate::plan) fn for_restore(
+        input: &RolloutInput<'_>,
+        restore: &EtcdRestore,
+    ) -> Option<Self> {
+        (restore.is_running() && restore.is_approved()).then(|| Self(input.now + Self::LIFETIME))
+    }
+
+    pub(crate) fn expires(self) -> Timestamp {
+        self.0
+    }
+}
+
+/// A change that may take a node down or weaken etcd.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Disruption<'a> {
+    /// The machine activates its first configuration.
+    Join(&'a MachineState),
+    /// The machine activates the desired revision.
+    Update(&'a MachineState),
+    /// The machine gets back the system that it needs to join after a restore.
+    Reinstate(&'a MachineState),
+    /// The machine continues an update, after its permit has expired or with another join target.
+    Resume(&'a MachineState),
+    /// The machine activates its current revision with another join target, or with copies of its Secrets.
+    /// The generated flake restarts nothing for this, but a user's flake may.
+    Reconfigure(&'a MachineState),
+    /// The machine returns to its previous revision.
+    RollBack(&'a MachineState),
+    /// The machine runs a user's MachineOperation.
+    Operation(&'a MachineState, &'a Operation),
+    /// The machine begins its part in a restart of the cluster.
+    Restart {
+        machine: &'a MachineState,
+        need: &'a Need,
+        /// Whether the rollout has stopped, so that its updates may never end.
+        has_failed_rollout: bool,
+    },
+    /// The machine continues that restart after its drain has begun.
+    ResumeRestart(&'a MachineState),
+    /// The machine leaves the cluster, with its Node and its etcd member.
+    Remove(&'a MachineState),
+    /// A Node that was left behind is deleted.
+    DeleteNode(&'a MachineState),
+    /// An etcd member that was left behind is removed.
+    RemoveMember(&'a Peer),
+    /// The machine's etcd member is defragmented.
+    Defragment(&'a MachineState),
+}
+
+impl<'a> Disruption<'a> {
+    /// The machine that is about to be taken out of service. `None` for a repair, and for a disruption that has begun
+    /// and so has to be finished.
+    fn begins(self, cluster: &ClusterState<'_>) -> Option<&'a MachineState> {
+        let machine = match self {
+            Self::Update(machine) => {
+                let is_draining = cluster.node(machine).is_some_and(RolloutNode::is_draining);
+                (!is_draining && !machine.keeps_its_system()).then_some(machine)
+            }
+            Self::Operation(machine, operation) => {
+                let is_new = !operation.has_started && operation.restart.is_none();
+                (is_new && operation.etcd_member.is_none()).then_some(machine)
+            }
+            // Certificates must not expire while their renewal waits.
+            Self::Restart { need, .. } if need.urgency == Urgency::Urgent => None,
+            // Until then, a renewal repairs nothing.
+            Self::Restart { machine, need, .. } if !need.is_requested => return Some(machine),
+            Self::Restart { machine, .. } => Some(machine),
+            Self::Remove(machine) => {
+                (machine.drain().is_none() && !cluster.is_leaving_etcd(machine)).then_some(machine)
+            }
+            Self::Join(_)
+            | Self::Reinstate(_)
+            | Self::Resume(_)
+            | Self::Reconfigure(_)
+            | Self::RollBack(_)
+            | Self::ResumeRestart(_)
+            | Self::DeleteNode(_)
+            | Self::Defragment(_)
+            | Self::RemoveMember(_) => None,
+        };
+        machine.filter(|it| it.facts.is_serving())
+    }
+
+    fn window(self, cluster: &ClusterState<'_>) -> Option<Blocker> {
+        let (closed, machine) = (cluster.input.closed_window?, self.begins(cluster)?);
+        let reboots = match self {
+            // k3s does not start with a token that has been rotated, so any restart until then would be an outage.
+            Self::Update(_) if machine.has_old_token && closed.scope == MaintenanceScope::All => {
+                return None;
+            }
+            Self::Update(_) => machine.may_reboot,
+            Self::Operation(_, operation) => operation.record.kind == Kind::Reboot,
+            Self::Restart { need, .. } => need.reboots,
+            _ => false,
+        };
+        (reboots || closed.scope == MaintenanceScope::All)
+            .then(|| Blocker::OutsideWindow(closed.message.clone()))
+    }
+
+    /// Blocks a change of version and the removal of a control plane node until etcd is backed up. A repair does not wait for that.
+    fn backup(self, cluster: &ClusterState<'_>) -> Option<Blocker> {
+        let (machine, backup) = match self {
+            Self::Update(machine)
+                if machine
+                    .version_change()
+                    .is_some_and(|(from, to)| to != from) =>
+            {
+                (machine, cluster.input.awaited_backup?)
+            }
+            Self::Remove(_) => (self.begins(cluster)?, cluster.input.removal_backup?),
+            _ => return None,
+        };
+        (machine.is_control_plane() && machine.facts.is_serving())
+            .then(|| Blocker::BackupFirst(backup.to_owned()))
+    }
+
+    fn is_gated(self, cluster: &ClusterState<'_>) -> bool {
+        let is_fix = matches!(self, Self::Update(machine) if gates::is_suspect(machine));
+        // Until the cluster has responded, it has no workloads to check.
+        self.begins(cluster).is_some() && !is_fix && cluster.input.is_reachable()
+    }
+}
+
+/// Returns a permit, or every reason against the disruption.
+pub(crate) fn check(
+    cluster: &ClusterState<'_>,
+    disruption: Disruption<'_>,
+) -> Result<Permit, Vec<Blocker>> {
+    let input = cluster.input;
+    let restart = |machine, change| restart_rules::blockers(cluster, machine, change);
+    let operation_on =
+        |machine| cluster.busy(|it| it.is(machine) && it.active != Some(Change::Update));
+    // The node with that record may be in the middle of any change.
+    if disruption.begins(cluster).is_some()
+        && let Some(blocker) = input.machines.iter().find_map(unreadable)
+    {
+        return Err(vec![blocker]);
+    }
+    let mut blockers = vec![];
+    match disruption {
+        Disruption::Join(machine) => {
+            blockers.extend(join_rules::first_activation(cluster, machine));
+            blockers.extend(restart_rules::first_activation(cluster, machine));
+        }
+        Disruption::Update(machine) => {
+            // Staging is checked again after a drain, because a newer revision may have appeared in the meantime.
+            let unstaged = names(cluster.that(RolloutNode::blocks_staging));
+            blockers.extend(unstaged.map(Blocker::OthersNotStaged));
+            blockers.extend(join_rules::earlier_installation(cluster, machine));
+            blockers.extend(baseline::error(machine).map(Blocker::StateUnknown));
+            blockers.extend(suspects::blocker(cluster, machine));
+            blockers.extend(outage::nothing_to_join(input, machine));
+            blockers.extend(outage::unverified_commit(input, machine));
+            blockers.extend(operation_on(machine));
+            blockers.extend(restart(machine, Change::Update));
+            let is_optional = machine.facts.is_serving()
+                && !cluster.node(machine).is_some_and(RolloutNode::is_draining);
+            let restarting =
+                cluster.that(|it| it.is_restarting && is_optional && blockers.is_empty());
+            blockers.extend(after(Change::Reboot, restarting));
+        }
+        Disruption::Reinstate(machine) => {
+            blockers.extend(join_rules::earlier_installation(cluster, machine));
+            let others = cluster.that(|it| it.is_beside(machine) && it.is_activating);
+            blockers.extend(
+                after(Change::Update, others).or_else(|| join_rules::turn(cluster, machine)),
+            );
+        }
+        Disruption::Resume(machine) => {
+            let mut unchanged = machine.clone();
+            unchanged.facts = machine.facts.before_change();
+            blockers.extend(restart_rules::blockers(cluster, &unchanged, Change::Update));
+        }
+        Disruption::Reconfigure(machine) => {
+            blockers.extend(operation_on(machine));
+            blockers.extend(restart(machine, Change::Join));
+        }
+        // The failed update already counts against the budget of workers.
+        Disruption::RollBack(machine) => {
+            blockers.extend(restart_rules::quorum_at_risk(cluster, machine));
+        }
+        Disruption::Operation(_, operation) if let Some(id) = operation.etcd_member => {
+            blockers.extend(removal_rules::requested(cluster, id));
+        }
+        Disruption::Operation(machine, operation) => {
+            blockers.extend(restart_rules::operation(
+                cluster,
+                machine,
+                operation.is_approved(),
+            ));
+        }
+        Disruption::Restart {
+            machine,
+            need,
+            has_failed_rollout,
+        } => {
+            blockers.extend(restart_rules::rolling_restart(cluster, machine));
+            // A machine that is down may need the new commit, which its restart would delay.
+            let is_repaired = !machine.facts.is_serving() && need.urgency == Urgency::None;
+            let updating = cluster.that(|it| match it.is(machine) {
+                _ if has_failed_rollout => false,
+                true => is_repaired && it.stage.is_part_of_rollout() && !it.stage.is_in_progress(),
+                false => it.stage.is_in_progress(),
+            });
+            let others = cluster.that(|it| it.is_restarting && it.machine.role != machine.role);
+            blockers.extend(after(Change::Update, updating).or(after(Change::Reboot, others)));
+        }
+        Disruption::ResumeRestart(machine) => {
+            blockers.extend(restart_rules::rolling_restart(cluster, machine));
+        }
+        Disruption::Remove(machine) => blockers.extend(removal_rules::machine(cluster, machine)),
+        Disruption::DeleteNode(machine) => blockers.extend(removal_rules::node(cluster, machine)),
+        Disruption::Defragment(machine) => {
+            blockers.extend(restart_rules::defragmentation(cluster, machine));
+        }
+        Disruption::RemoveMember(peer) => blockers.extend(removal_rules::member(cluster, peer)),
+    }
+    // Neither a drain nor a health check works without writes.
+    if blockers.is_empty() && disruption.begins(cluster).is_some() {
+        blockers.extend(
+            input
+                .etcd
+                .and_then(Membership::refusal)
+                .map(Blocker::EtcdMemberUnhealthy),
+        );
+    }
+    // These come last, so that the backup and the results of the gates are recent, and no Job runs in vain.
+    if blockers.is_empty() {
+        blockers.extend(
+            disruption
+                .window(cluster)
+                .or_else(|| disruption.backup(cluster)),
+        );
+    }
+    if blockers.is_empty() && disruption.is_gated(cluster) {
+        blockers = gates::before(input);
+    }
+    match blockers.is_empty() {
+        true => Ok(Permit(input.now + Permit::LIFETIME)),
+        false => Err(blockers),
+    }
+}

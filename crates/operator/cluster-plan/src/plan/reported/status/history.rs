@@ -1,0 +1,88 @@
+//! The list of deployed commits in the status.
+//!
+//! An entry changes only together with the conditions, so the list causes no status write of its own.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult};
+
+use super::Report;
+use crate::plan::desired::rollback;
+use crate::plan::known::history::last_status;
+use crate::plan::known::version::Version;
+use crate::role::Role;
+
+const MAX_ENTRIES: usize = 20;
+
+impl Report<'_> {
+    /// The stored history, updated with the state of the desired commit.
+    pub(super) fn history(&self, is_deployed: bool) -> Vec<HistoryEntry> {
+        let last = last_status(self.observed);
+        let mut history = last.history;
+        let Some(desired_state) = &self.assessment.desired_state else {
+            return history;
+        };
+        // The cluster is older than its history.
+        if let Some(revision) = last.revision.filter(|_| history.is_empty()) {
+            history.push(HistoryEntry {
+                commit: revision.commit,
+                result: HistoryResult::Succeeded,
+                kubernetes_version: self.kubernetes_version().filter(|_| is_deployed),
+                ..HistoryEntry::default()
+            });
+        }
+        let (commit, now) = (desired_state.revision().commit, Some(Time(self.now)));
+        let rollback = rollback::active(self.observed);
+        let is_desired = |entry: &HistoryEntry| {
+            entry.commit == commit && entry.rollback_of.is_some() == rollback.is_some()
+        };
+        if !history.first().is_some_and(is_desired) {
+            let previous = history.first().map(|entry| entry.commit.clone());
+            if let Some(entry) = history.first_mut()
+                && entry.result == HistoryResult::InProgress
+            {
+                entry.result = HistoryResult::Superseded;
+                entry.finished_at.clone_from(&now);
+            }
+            let entry = HistoryEntry {
+                commit,
+                started_at: now.clone(),
+                rollback_of: rollback.map(|it| previous.unwrap_or(it.instead_of)),
+                ..HistoryEntry::default()
+            };
+            history.insert(0, entry);
+            truncate(&mut history);
+        }
+        let result = match (is_deployed, self.has_failed()) {
+            (true, _) => HistoryResult::Succeeded,
+            (false, true) => HistoryResult::Failed,
+            (false, false) => HistoryResult::InProgress,
+        };
+        let entry = &mut history[0];
+        // Later drift, outages and new members do not change the fact that every node ran the commit.
+        if entry.result != result && entry.result != HistoryResult::Succeeded {
+            let is_finished = result != HistoryResult::InProgress;
+            entry.result = result;
+            entry.finished_at = now.filter(|_| is_finished);
+            entry.kubernetes_version = self.kubernetes_version().filter(|_| is_finished);
+        }
+        history
+    }
+
+    fn kubernetes_version(&self) -> Option<String> {
+        let versions = self.members(Role::ControlPlane).filter_map(|member| {
+            Version::read(member.observed_node.as_ref()?.kubelet_version.as_deref()?)
+        });
+        versions.max().map(|version| version.to_string())
+    }
+}
+
+/// Drops the oldest entries, except the last successful one, which a rollback needs.
+fn truncate(history: &mut Vec<HistoryEntry>) {
+    let has_succeeded = |entry: &HistoryEntry| entry.result == HistoryResult::Succeeded;
+    if let Some(index) = history.iter().position(has_succeeded)
+        && index >= MAX_ENTRIES
+    {
+        history.swap(index, MAX_ENTRIES - 1);
+    }
+    history.truncate(MAX_ENTRIES);
+}

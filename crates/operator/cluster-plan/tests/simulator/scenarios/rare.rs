@@ -1,0 +1,165 @@
+//! Rare sequences that random runs have found. A test whose name starts with `limit` states what NICO cannot prevent,
+//! and fails once that is fixed.
+
+use super::*;
+use Event::{
+    Conflict, DeleteCluster, DeleteConfigurations, DeleteDefinition, DeleteKubeconfig, LoseCopies,
+    LoseToken, Operate, OperateAll, Push, Recover, Reinstall, ToggleGit, ToggleMachine,
+    TogglePartition,
+};
+
+const RESTORE: Event = Event::Restore { with_owners: false };
+
+fn violates(setup: Setup, events: &[Event], expected: &str) {
+    let events = events.to_vec();
+    let violation = Script { setup, events }.play().1.unwrap_err();
+    assert!(
+        violation.lines().next().unwrap().contains(expected),
+        "{violation}"
+    );
+}
+
+fn forming(setup: Setup) -> Setup {
+    Setup {
+        starts_ready: false,
+        ..setup
+    }
+}
+
+#[test]
+fn no_second_cluster_is_created_when_every_record_of_the_only_control_plane_is_lost() {
+    for distribution in [K3s, Kubeadm] {
+        let setup = Setup {
+            spare: 1,
+            ..Setup::one_cluster(distribution, 1, 2)
+        };
+        let events = [
+            DeleteConfigurations(None),
+            Operate(0),
+            Operate(0),
+            ToggleMachine(0),
+            Conflict(0),
+            run(5, 4),
+            RESTORE,
+            DeleteKubeconfig(0),
+            run(20, 30),
+        ];
+        let world = world_after(&setup, &events);
+        assert_eq!(
+            Vec::from_iter(world.clusters[0].etcd.voters().map(MachineName::as_str)),
+            ["m-000"]
+        );
+    }
+}
+
+#[test]
+fn workers_get_a_commit_one_at_a_time_after_a_restore_and_the_loss_of_more_records() {
+    for with_owners in [true, false] {
+        for loss in [
+            &[ToggleMachine(0)][..],
+            &[TogglePartition(0), DeleteKubeconfig(0), DeleteDefinition],
+        ] {
+            let push = [push_that_breaks(Component::Kubelet, 0), run(20, 10)];
+            let events = [&[Event::Restore { with_owners }], loss, &push].concat();
+            converges(&Setup::one_cluster(K3s, 1, 2), &events);
+        }
+    }
+}
+
+/// NICO sees only the Nodes, so the commit reaches every API server.
+#[test]
+fn limit_an_unknown_distribution_without_an_api_server_does_not_survive_a_lost_disk() {
+    let events = [
+        push_that_breaks(Component::ApiServer, 0),
+        run(12, 10),
+        Reinstall(2),
+    ];
+    violates(Setup::one_cluster(Unknown, 3, 0), &events, "m-002 failed");
+}
+
+/// The worker was last seen NotReady, and its host cannot say that it works again.
+#[test]
+fn limit_in_an_unknown_distribution_a_repair_during_a_partition_may_exceed_the_budget() {
+    let events = [
+        run(7, 9),
+        ToggleGit,
+        Event::ToggleSsh(2),
+        Event::Drift(1),
+        Reinstall(2),
+        run(10, 17),
+        Event::FlipNodeReady(1),
+        Operate(0),
+        Recover,
+        Event::Pass(19),
+        TogglePartition(0),
+        run(4, 10),
+    ];
+    violates(
+        forming(Setup::one_cluster(Unknown, 1, 2)),
+        &events,
+        "m-001 is restarted, and the workers",
+    );
+}
+
+/// Without its Machine, NICO cannot ask the host for its token.
+#[test]
+fn limit_a_cluster_that_has_lost_its_only_machine_and_its_token_gets_a_new_token() {
+    let events = [
+        Push(0, Quality::FailsAfterJoining(0)),
+        run(1, 1),
+        LoseCopies(0),
+        LoseToken(0),
+        ToggleMachine(0),
+        run(11, 8),
+    ];
+    violates(
+        forming(Setup::one_cluster(Kubeadm, 1, 0)),
+        &events,
+        "gets a new join token",
+    );
+}
+
+/// The restore has lost the distribution and the members, so the replacement's etcd passes for the cluster's.
+#[test]
+fn limit_a_host_of_a_deleted_cluster_blocks_the_rollout_as_the_only_control_plane() {
+    let mut setup = forming(Setup::one_cluster(K0s, 1, 2));
+    setup
+        .clusters
+        .extend(Setup::one_cluster(Kubeadm, 5, 0).clusters);
+    setup.clusters[1].needs_credentials = true;
+    let events = [
+        run(11, 8),
+        Event::ChangeToken(0),
+        Operate(0),
+        ToggleGit,
+        DeleteDefinition,
+        DeleteCluster(1),
+        Recover,
+        ToggleMachine(0),
+        OperateAll,
+        RESTORE,
+        Event::Probe,
+        OperateAll,
+        push_that_breaks(Component::Kubelet, 0),
+    ];
+    violates(setup, &events, "ClusterNotHealthy");
+}
+
+/// The restore has lost the record that the node has yet to join, so it is repaired first like a member.
+#[test]
+fn limit_a_node_that_had_not_joined_before_a_restore_may_join_with_a_newer_version() {
+    let events = [
+        Event::PowerOff(2),
+        run(6, 4),
+        Push(0, Quality::Upgrade),
+        DeleteConfigurations(None),
+        Operate(0),
+        Operate(0),
+        RESTORE,
+    ];
+    violates(
+        forming(Setup::one_cluster(Kubeadm, 3, 3)),
+        &events,
+        "joins with 1.31",
+    );
+}
