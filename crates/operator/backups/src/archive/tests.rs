@@ -142,3 +142,16 @@ fn a_snapshot_that_is_cut_off_or_has_another_hash_is_no_backup() {
         "{error}"
     );
 }
+
+/// The code of 42ea0160 wrote this file from a snapshot of a real etcd. Its key protects nothing else.
+#[test]
+fn a_backup_of_42ea0160_is_intact_and_has_an_incarnation() {
+    const KEY: &str = "AGE-SECRET-KEY-1VMYFZL9395DJZ56GZA62EYL6XA0K7FTP87GFXEJG9U668UV9M8RS28R9F5";
+    let file = include_bytes!("42ea0160.tar.age");
+    let manifest = verify_file(&file[..], &Vec::from_iter(Identity::all(KEY))).unwrap();
+    assert_eq!(
+        (&*manifest.cluster, manifest.incarnation),
+        ("home", Some(incarnation(b"ca")))
+    );
+    assert_eq!(manifest.snapshot_bytes, 20512);
+}
