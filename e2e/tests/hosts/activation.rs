@@ -138,11 +138,8 @@ async fn a_switch_that_fails_is_undone_and_not_tried_for_ever() -> Result<()> {
     )])?;
     let bad = one.push("bad", "")?;
     let message = rolled_back(&one, &bad).await?;
-    ensure!(
-        message.contains("after the activation: nginx.service ("),
-        "{message}"
-    );
-    ensure!(message.contains("exited with code 4"), "{message}");
+    ensure!(message.contains("nginx.service failed"), "{message}");
+    ensure!(message.contains("the host rolled back"), "{message}");
     ensure!(message.contains("no such file: nginx.conf"), "{message}");
     ensure!(one.running()? == "first");
     one.web("nothing more is tried", |web| {

@@ -86,7 +86,7 @@ async fn a_unit_that_does_not_come_back_with_the_rollback_is_named() -> Result<(
     one.push("second", "")?;
     let message = one.reason("RolledBack").await?;
     ensure!(
-        message.contains("did not come back with the rollback: db.service:\n"),
+        message.contains("did not come back with the rollback: db.service\n"),
         "{message}"
     );
     ensure!(message.contains("unknown data format"), "{message}");
@@ -105,10 +105,7 @@ async fn a_service_whose_first_crash_comes_late_is_rolled_back() -> Result<()> {
     one.units(&[("late", "ExecStart=/bin/sh -c 'sleep 5; exit 1'")])?;
     one.push("second", "")?;
     let message = one.reason("RolledBack").await?;
-    ensure!(
-        message.contains("after the activation: late.service"),
-        "{message}"
-    );
+    ensure!(message.contains("late.service failed"), "{message}");
     Ok(())
 }
 
@@ -179,6 +176,7 @@ async fn a_change_is_finished_and_undone_without_git_or_a_copy_of_it() -> Result
     let second = one.push("2", "")?;
     one.staged(&second, json!({"ref": second})).await?;
 
+    one.lab.stack.kill_operator();
     std::fs::remove_dir_all(one.repository().join(".git"))?;
     let state = one.lab.stack.sandbox().directory().join("operator/state");
     std::fs::rename(&state, state.with_extension("lost"))?;
