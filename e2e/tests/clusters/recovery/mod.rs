@@ -14,6 +14,7 @@ use nico_sandbox::distribution::Distribution::{self, K0s, K3s, Rke2};
 use cluster::{Cluster, Kind};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn kubeadm_recovers_from_a_lost_quorum() -> Result<()> {
     Cluster::run(Kind::Kubeadm, &[], steps::recover).await
 }

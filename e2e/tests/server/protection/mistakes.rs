@@ -116,6 +116,7 @@ async fn make_and_undo(home: &Home, mistake: Mistake, phrases: &[&str]) -> Resul
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn every_mistake_can_be_undone() -> Result<()> {
     if skipped_without(PROGRAMS) {
         return Ok(());
