@@ -357,9 +357,14 @@ fn attempt(
 /// Plans no attempt. A new generation with the same inputs, which a deletion causes, is only acknowledged.
 fn wait(observed: &Observed, progress: Progress, delay: Duration) -> Plan {
     let reported = status(&observed.configuration).and_then(|it| it.observed_generation);
+    // The cluster has to learn of a lost system also while its next one cannot be staged.
+    let drifted_at = status(&observed.configuration).and_then(drift::reported_at);
     let is_new = reported != progress.status().observed_generation;
     Plan {
-        actions: Vec::from_iter(is_new.then_some(Action::Report(progress))),
+        actions: Vec::from_iter(
+            (is_new || drifted_at != drift::reported_at(progress.status()))
+                .then_some(Action::Report(progress)),
+        ),
         requeue: Some(delay),
     }
 }

@@ -18,10 +18,16 @@ pub(in super::super) struct Refusal {
 }
 
 impl Progress {
-    /// Records drift that the facts show, and that later facts can end.
+    /// Records drift that the facts show, and that later facts can end. `Ready` keeps the state of the next attempt.
     pub(in super::super) fn system_drifted(&mut self, message: &str, now: Timestamp) {
         self.status.outdated_token = None;
-        self.drifted(message, now);
+        self.set(
+            ACTIVATED,
+            ConditionStatus::False,
+            Reason::Drifted,
+            message,
+            now,
+        );
     }
 
     /// Records that the host no longer runs the applied system.
