@@ -3,6 +3,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use nico_api::explanation::Notice;
+use nico_cluster_plan::observed::LocalVolume;
 use serde_json::Value;
 
 use super::*;
@@ -208,5 +209,23 @@ fn random_messages_change_no_reason_level_machine_or_next_step() {
         }
         scramble_all!(clusters, machines, configurations, syncs);
         assert_eq!(decisions(&snapshot), before);
+    }
+}
+
+#[test]
+fn every_view_names_the_volume_that_a_removal_would_lose_and_the_command() {
+    let mut case = Case::new();
+    let spec = &mut case.world.observed.cluster.spec;
+    (spec.deletion_protection, spec.data_plane) = (true, Some(named(&["w-01"])));
+    let volume = LocalVolume {
+        claim: "shop/data-db-0".to_owned(),
+        path: None,
+    };
+    case.view().local_volumes = Some([("w-02".to_owned(), vec![volume])].into());
+    for (name, text) in case.views() {
+        assert!(
+            text.contains("shop/data-db-0") && text.contains("nico approve home"),
+            "{name}:\n{text}"
+        );
     }
 }
