@@ -242,7 +242,8 @@ const INSTALLER: &str = "set -e; echo VARIANT_ID=installer >>/etc/os-release; ho
 mount -t tmpfs disks /sys/block && cd /sys/block && mkdir -p sda/device sdb/device /dev/disk/by-id
 for disk in sda sdb; do echo 0 >$disk/ro; echo 1000000000 >$disk/size; done
 echo 1 >sda/removable; echo 0 >sdb/removable
-head -c 1M /dev/zero >/var/disk; : >/dev/sdb; mount --bind /var/disk /dev/sdb; ln -s ../../sdb /dev/disk/by-id/ata-SSD";
+head -c 1M /dev/zero >/var/disk; : >/dev/sdb; mount --bind /var/disk /dev/sdb; ln -s ../../sdb /dev/disk/by-id/scsi-SSD
+ln -s ../../sdb /dev/disk/by-id/lvm-pv-uuid-1";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_installer_blinks_gets_a_name_and_a_new_host_key_and_its_stick_is_not_chosen()
@@ -292,12 +293,12 @@ async fn an_installer_blinks_gets_a_name_and_a_new_host_key_and_its_stick_is_not
     laptop
         .until("machines --not-ready", 0, "No machines")
         .await?;
-    let erased = "on these disks:\n  cp (10.0.0.11, NixOS (a host of nico sandbox))\n    /dev/disk/by-id/ata-SSD";
+    let erased = "on these disks:\n  cp (10.0.0.11, NixOS (a host of nico sandbox))\n    /dev/disk/by-id/scsi-SSD";
     let init = format!("init clusters --repository {REPOSITORY} --git-ssh-key-file key");
     laptop.expect_all(&init, 0, &["first commit", erased])?;
     let module = fs::read_to_string(laptop.path("clusters/hosts/cp.nix"))?;
     ensure!(
-        module.contains(r#"device = "/dev/disk/by-id/ata-SSD";"#),
+        module.contains(r#"device = "/dev/disk/by-id/scsi-SSD";"#),
         "{module}"
     );
     ensure!(laptop.path("clusters/hosts/hardware/cp.nix").exists());
@@ -310,7 +311,7 @@ async fn an_installer_blinks_gets_a_name_and_a_new_host_key_and_its_stick_is_not
     }
     // The server finds it without a restart.
     std::os::unix::fs::symlink("/bin/false", installer)?;
-    let layout = "cp: the disk layout of #cp evaluates, and will erase /dev/disk/by-id/ata-SSD";
+    let layout = "cp: the disk layout of #cp evaluates, and will erase /dev/disk/by-id/scsi-SSD";
     laptop.expect_all("preflight clusters", 0, &[layout, "has nixos-anywhere"])?;
     let without_layout =
         r#"{ fileSystems."/".device = "/dev/sda1"; boot.loader.systemd-boot.enable = true; }"#;

@@ -12,6 +12,11 @@ for disk in /sys/block/*; do
   # The kernel may number disks differently at the next boot.
   device=/dev/$name
   for link in /dev/disk/by-id/*; do
+    # Any other link, such as that of an LVM physical volume, may go away when the disk is wiped.
+    case ${link##*/} in
+    ata-* | cciss-* | memstick-* | mmc-* | nvme-* | pmem-* | scsi-* | virtio-* | wwn-*) ;;
+    *) continue ;;
+    esac
     [ "$(readlink -f "$link")" = "/dev/$name" ] && device=$link && break
   done
   echo "disk $name $device"
