@@ -241,7 +241,7 @@ async fn a_boot_entry_that_cannot_be_made_undoes_what_was_confirmed() -> Result<
     ensure!(message.contains("/boot is full"), "{message}");
     ensure!(one.running()? == "first");
     ensure!(one.on_host("readlink /nix/var/nix/profiles/system")? == before);
-    let generations = one.on_host("ls /nix/var/nix/profiles | grep -c system-")?;
+    let generations = one.on_host("ls /nix/var/nix/profiles | grep -c system-[0-9]")?;
     ensure!(generations == "1", "{generations} generations");
     one.no_guard_is_left().await
 }

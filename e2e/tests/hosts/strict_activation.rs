@@ -308,7 +308,8 @@ async fn what_a_running_system_refuses_comes_with_the_next_reboot() -> Result<()
         let message = one.with_log(message(&status, "Ready")).await?;
         ensure!(message.contains(words), "{message}");
         ensure!(current(&one)? == before);
-        one.no_guard_is_left().await?;
+        one.until("test ! -e /run/nio/activation && test $(ls /var/lib/nio) = unbooted")
+            .await?;
         one.power_cycle()?;
         ensure!(current(&one)? == system);
         one.web("the reboot is seen", |web| {

@@ -375,11 +375,16 @@ impl Run<'_> {
         Ok(ApplyError::Failed(failure))
     }
 
-    /// Returns whether a retry would only do harm: either the host has rolled back too often, or
+    /// Returns whether a retry would only do harm: a boot has failed, the host has rolled back too often, or
     /// rollback is disabled and the desired system is running with failed units. A failure caused by
     /// the host itself, such as a full disk, is never permanent.
     fn is_permanent_failure(&self, error: &StepError) -> bool {
         let (record, is_exhausted) = match error {
+            StepError::RolledBack(record) | StepError::NotActivated(record)
+                if matches!(record.cause, Some(Cause::NotBooted | Cause::UnitsAfterBoot)) =>
+            {
+                return true;
+            }
             StepError::RolledBack(record) => {
                 (record, self.progress.rollbacks() + 1 >= MAX_ROLLBACKS)
             }

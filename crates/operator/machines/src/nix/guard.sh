@@ -6,6 +6,8 @@
 #        confirm ATTEMPT  keeps the change; waits until it is kept or undone
 #        forget ATTEMPT   removes the record of a change that has ended
 #        reboot BOOT      reboots, if the host still runs since this boot
+#        booted ATTEMPT SYSTEM ROLLBACK LIMIT WATCH
+#                         checks the host after the reboot that SYSTEM has waited for
 #        run STARTER …    the process that stays, with the arguments of `start`
 #
 # ACTION is switch, boot or test; ROLLBACK is yes or no; SECONDS are those to wait for a
@@ -72,13 +74,8 @@ report() {
     ;;
   esac
   if [ -e /run/booted-system ] && [ -e "$profile" ]; then
-    reboot=no
-    for part in kernel initrd kernel-modules; do
-      booted=$(readlink -f "/run/booted-system/$part" 2>/dev/null)
-      wanted=$(readlink -f "$profile/$part" 2>/dev/null)
-      [ "$booted" = "$wanted" ] || reboot=yes
-    done
-    echo "reboot=$reboot"
+    if has_other_kernel; then echo reboot=yes; else echo reboot=no; fi
+    echo "awaited=$(awaited_system)"
   fi
   [ ! -L "$shown_files" ] || echo "files=$(readlink "$shown_files")"
   ! is_guarded || echo guard=running
@@ -149,6 +146,7 @@ keep_words() {
 }
 
 set_profile() {
+  keep_booted_system
   run_logged nix-env -p "$profile" --set "$system"
 }
 
@@ -294,6 +292,7 @@ inhibitors() {
 
 # Ends with a record only when there is something to tell.
 finish() {
+  note_unbooted
   is_for_next_boot || rm -f "$failures"
   if [ -n "$status$failing$deferred" ]; then save kept; else remove_record; fi
 }
@@ -426,7 +425,7 @@ run() {
   if [ "$attempt" != "$2" ]; then
     attempt=$2 system=$3 action=$4 rollback=$5 seconds=$6 files=$8
     deadline=${9:-$limit} watch=${10:-0} is_return=${11:-no}
-    change
+    if [ "$action" = booted ]; then check_boot; else change; fi
   fi
   if [ -e "$lock/refused" ]; then
     # Nothing was changed. Whoever started this reads why, and cleans up.
@@ -525,6 +524,10 @@ confirm() {
 case ${1-} in
 inspect) report ;;
 start | confirm | run) "$@" ;;
+booted)
+  if load && [ "$state" = kept ]; then remove_record; fi
+  start "$2" "$3" booted "$4" 0 "$5" '' "$5" "$6"
+  ;;
 forget)
   if load && [ "$attempt" = "$2" ] && is_settled; then remove_record; fi
   ;;

@@ -1,6 +1,6 @@
 //! Inspects the running system of a host, and activates a new one with automatic rollback.
 //!
-//! The work is done by one POSIX shell script, assembled from five files and sent over standard
+//! The work is done by one POSIX shell script, assembled from six files and sent over standard
 //! input, so nothing is installed on the host. For an activation, the script starts a background
 //! process, the guard, which outlives both the SSH connection and the operator. The guard rolls
 //! back to the previous system unless the activation is confirmed in time. Any result other than a
@@ -26,6 +26,7 @@ const GUARD: &str = concat!(
     include_str!("units.sh"),
     include_str!("etcd.sh"),
     include_str!("token.sh"),
+    include_str!("boot.sh"),
     include_str!("guard.sh")
 );
 
@@ -240,6 +241,31 @@ pub async fn confirm(
     let timeout = timeout * 3 + GUARD_ALLOWANCE;
     let task = "confirm the activation";
     run_and_parse(session, task, &arguments, timeout, redactor).await
+}
+
+/// Checks a host that has rebooted while `activation.system` was waiting for that. If the host runs another system, or
+/// units have failed, the guard restores the boot default.
+///
+/// # Errors
+/// [`HostError`]. The result of the check itself is in the [`Record`], which is absent after a success.
+pub async fn check_boot(
+    session: &Session,
+    activation: &Activation<'_>,
+    redactor: &Redactor,
+) -> Result<HostState, HostError> {
+    let rollback = activation.confirm_timeout.map_or("no", |_| "yes");
+    let [limit, watch] =
+        [activation.timeout, activation.min_healthy_time].map(|it| it.as_secs().to_string());
+    let arguments = [
+        "booted",
+        activation.attempt,
+        activation.system.as_str(),
+        rollback,
+        &limit,
+        &watch,
+    ];
+    let timeout = activation.timeout + activation.min_healthy_time + GUARD_ALLOWANCE;
+    run_and_parse(session, "check the boot", &arguments, timeout, redactor).await
 }
 
 /// Removes the record of a finished attempt after its result was reported.

@@ -19,6 +19,7 @@ const UNRESPONSIVE_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) enum HostRequest<'a> {
     Activate(Activation<'a>),
     Confirm(String),
+    CheckBoot(Activation<'a>),
 }
 
 impl Run<'_> {
@@ -30,12 +31,24 @@ impl Run<'_> {
         system: &StorePath,
     ) -> Result<(), StepError> {
         let name = self.name();
+        let activation = Activation {
+            files: copied.files.as_deref(),
+            ..self.activation(&name, system)
+        };
+        let host_request = HostRequest::Activate(activation);
+        let state = self
+            .request_with_retry(copied.session, &host_request)
+            .await?;
+        self.check_state(&state)
+    }
+
+    pub(super) fn activation<'a>(&self, attempt: &'a str, system: &'a StorePath) -> Activation<'a> {
         let request = &self.attempt.desired.request;
         let record = NodeChange::without_previous(self.configuration);
         let timeout = self.reconciler.settings.apply_timeout;
 
-        let activation = Activation {
-            attempt: &name,
+        Activation {
+            attempt,
             system,
             action: request.action,
             confirm_timeout: request.rollback.then_some(request.confirm_timeout),
@@ -45,13 +58,8 @@ impl Run<'_> {
                 .map_or(timeout, |it| it.min(timeout)),
             min_healthy_time: request.min_healthy_time,
             is_rollback: record.failure.is_some(),
-            files: copied.files.as_deref(),
-        };
-        let host_request = HostRequest::Activate(activation);
-        let state = self
-            .request_with_retry(copied.session, &host_request)
-            .await?;
-        self.check_state(&state)
+            files: None,
+        }
     }
 
     /// Repeats a request until the host responds, reconnecting whenever the connection is lost.
@@ -66,6 +74,9 @@ impl Run<'_> {
                 match host_request {
                     HostRequest::Activate(activation) => {
                         host::activate(&session, activation, &self.redactor).await
+                    }
+                    HostRequest::CheckBoot(activation) => {
+                        host::check_boot(&session, activation, &self.redactor).await
                     }
                     HostRequest::Confirm(attempt) => {
                         host::confirm(&session, attempt, timeout, &self.redactor).await

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::names::StorePath;
+use nico_api::nixos_configuration::Reboot;
 
 use super::super::delivery;
 use super::super::progress::Applied;
@@ -11,7 +12,7 @@ use super::activating::HostRequest;
 use super::logs::Log;
 use super::sessions::RECONNECT;
 use super::{Run, StepError};
-use crate::nix::host::{self, HostState, Record, RecordState};
+use crate::nix::host::{self, Cause, HostState, Record, RecordState};
 
 /// Maximum time for a host to boot.
 const BOOT_TIMEOUT: Duration = Duration::from_secs(900);
@@ -22,7 +23,7 @@ impl Run<'_> {
         let session = self.reconnect().await?;
         let host_request = HostRequest::Confirm(self.name());
         let state = self.request_with_retry(session, &host_request).await?;
-        self.check_state(&state)?;
+        let state = self.check_boot(system, state).await?;
         let mut applied = self.applied(system, &state)?;
         if let Some((remark, record)) = applied.remark.as_mut().zip(self.confirmed_record(&state)) {
             *remark = self.store_log(remark, Log::of(record)).await;
@@ -47,10 +48,11 @@ impl Run<'_> {
             self.progress.rebooting(is_new_kernel, Timestamp::now());
             self.write().await?;
             // Units that failed before the reboot may be healthy now.
+            let state = self.check_boot(system, self.reboot(boot).await?).await?;
             applied = Applied {
                 failed_units: Vec::new(),
                 remark: None,
-                ..self.applied(system, &self.reboot(boot).await?)?
+                ..self.applied(system, &state)?
             };
             if applied.reboot_required == Some(true) {
                 let system = system.clone();
@@ -58,6 +60,36 @@ impl Run<'_> {
             }
         }
         Ok(applied)
+    }
+
+    /// Fails if the attempt has failed on the host, or the host has rebooted and `system` did not come up. Units are
+    /// compared only after this attempt's own reboot, because any other may be long past.
+    pub(super) async fn check_boot(
+        &self,
+        system: &StorePath,
+        mut state: HostState,
+    ) -> Result<HostState, StepError> {
+        let attempt = self.progress.status().last_attempt.as_ref();
+        let is_own = attempt.is_some_and(|it| it.reboot == Some(Reboot::Requested));
+        let has_booted = state.booted.as_ref() == Some(system);
+        let has_fallen_back = !has_booted && state.current.as_ref() != Some(system);
+        if state.awaited.as_ref() == Some(system) && (has_fallen_back || is_own && has_booted) {
+            let name = self.name();
+            let request = HostRequest::CheckBoot(self.activation(&name, system));
+            state = self
+                .request_with_retry(self.reconnect().await?, &request)
+                .await?;
+        }
+        let result = self.check_state(&state);
+        // This reboot ends the disruption that the first one began, so it needs no new permit.
+        if let (Err(StepError::RolledBack(record)), Some(boot)) = (&result, &state.boot)
+            && record.cause == Some(Cause::UnitsAfterBoot)
+            && record.boot_default_error.is_none()
+            && has_booted
+        {
+            self.reboot(boot).await?;
+        }
+        result.map(|()| state)
     }
 
     fn applied(&self, system: &StorePath, state: &HostState) -> Result<Applied, StepError> {

@@ -106,6 +106,10 @@ impl Run<'_> {
                 check_record(undone)?;
             }
         }
+        // A host that has returned in an earlier system must not get the same one again.
+        if state.awaited.is_some() && state.awaited != state.booted {
+            state = self.check_boot(&built.system, state).await?;
+        }
         let is_settled = |record: &Record| record.state == RecordState::Kept;
         if state.record.as_ref().is_none_or(is_settled)
             && self.runs_without_failure(&state, &built.system)

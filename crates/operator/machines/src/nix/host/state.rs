@@ -16,9 +16,11 @@ pub struct HostState {
     pub current: Option<StorePath>,
     /// The system that the host booted. Absent if the host was not booted into NixOS.
     pub booted: Option<StorePath>,
+    /// The boot default, if it was waiting for a reboot, and the host has had one that has not been checked.
+    pub awaited: Option<StorePath>,
     /// Generation number of the system profile.
     pub generation: Option<i64>,
-    /// Whether the booted kernel, initrd or kernel modules differ from those of the profile. Absent
+    /// Whether the booted kernel, initrd, modules or parameters differ from those of the profile. Absent
     /// if the host was not booted into NixOS.
     pub reboot_required: Option<bool>,
     /// The active file set at `/var/lib/nio/files`, named as in [`Activation::files`].
@@ -109,6 +111,10 @@ pub enum Cause {
     Killed,
     /// The host rebooted before the confirmation.
     Rebooted,
+    /// The host has returned from its reboot in another system.
+    NotBooted,
+    /// Units failed after the reboot that were healthy before it.
+    UnitsAfterBoot,
 }
 
 impl Cause {
@@ -122,6 +128,8 @@ impl Cause {
             "profile" => Self::Profile,
             "boot" => Self::Boot,
             "record" => Self::Record,
+            "not-booted" => Self::NotBooted,
+            "units-after-boot" => Self::UnitsAfterBoot,
             "killed" => Self::Killed,
             "rebooted" => Self::Rebooted,
             _ => return None,
@@ -164,6 +172,10 @@ impl Record {
                  {status})"
             ),
             Some(Cause::Record) => "the host could not write its activation record".to_owned(),
+            Some(Cause::NotBooted) => "the new system did not boot".to_owned(),
+            Some(Cause::UnitsAfterBoot) => {
+                format!("{} failed after the reboot", self.broken.join(", "))
+            }
             Some(Cause::Killed) => "the rollback guard on the host was killed".to_owned(),
             Some(Cause::Rebooted) => {
                 "the host rebooted before the activation was confirmed".to_owned()
@@ -256,6 +268,7 @@ pub(super) fn read(stdout: &str) -> HostState {
         profile: fact("profile").and_then(|path| path.parse().ok()),
         current: fact("current").and_then(|path| path.parse().ok()),
         booted: fact("booted").and_then(|path| path.parse().ok()),
+        awaited: fact("awaited").and_then(|path| path.parse().ok()),
         generation: fact("generation").and_then(|number| number.parse().ok()),
         reboot_required: match fact("reboot") {
             Some("yes") => Some(true),
