@@ -308,7 +308,8 @@ async fn what_a_running_system_refuses_comes_with_the_next_reboot() -> Result<()
         let message = one.with_log(message(&status, "Ready")).await?;
         ensure!(message.contains(words), "{message}");
         ensure!(current(&one)? == before);
-        one.until("test ! -e /run/nio/activation && test $(ls /var/lib/nio) = unbooted")
+        // Only the record of the pending reboot stays.
+        one.until("! ls -d /run/nio /var/lib/nio/* /nix/var/nix/gcroots/nio-* | grep -v /unbooted")
             .await?;
         one.power_cycle()?;
         ensure!(current(&one)? == system);

@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2034,SC2154
+# shellcheck shell=sh disable=SC2030,SC2031,SC2034,SC2154
 # The first boot of a system that the guard has made the default. Uses the guard's variables.
 
 # A copy of the record of a change that needs a reboot, and the units that failed before it.

@@ -100,7 +100,7 @@ const RANKED: [(Situation, &[&str]); 12] = [
     (
         |it| {
             it.set_rollout(json!({"allowVersion": "1.30.4"}))
-                .downgrade()
+                .downgrade();
         },
         &[],
     ),
