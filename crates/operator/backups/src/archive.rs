@@ -6,6 +6,7 @@
 //! | `files/…` | the CAs, the keys of service accounts and the token, by their path in the distribution's directory |
 //! | `snapshot.db` | etcd's snapshot, which ends with its own SHA-256 |
 
+mod compaction;
 mod snapshot;
 mod token;
 
@@ -58,6 +59,9 @@ pub struct Manifest {
     pub(crate) alarms: Vec<String>,
     #[serde(skip)]
     pub(crate) snapshot_bytes: u64,
+    /// The size of the database without its history. Only a backup that was verified has it.
+    #[serde(skip)]
+    pub(crate) compacted_bytes: u64,
 }
 
 /// Derives an incarnation from something that identifies a cluster.
@@ -172,6 +176,7 @@ pub fn verify_file(backup: impl Read, identities: &[Identity]) -> io::Result<Man
 fn read_entries(archive: &mut tar::Archive<impl Read>) -> io::Result<Manifest> {
     let (mut manifest, mut size) = (None::<Manifest>, None);
     let (mut token, mut key) = (None, BootstrapKey::default());
+    let mut tree = compaction::Tree::default();
     for entry in archive.entries()? {
         let entry = entry?;
         let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
@@ -193,7 +198,10 @@ fn read_entries(archive: &mut tar::Archive<impl Read>) -> io::Result<Manifest> {
             token = Some(io::read_to_string(entry.take(MAX_HEADER_BYTES))?);
         } else if path == SNAPSHOT {
             size = Some(entry.size());
-            snapshot::check_hash(entry.size(), entry, |chunk| key.search(chunk))?;
+            snapshot::check_hash(entry.size(), entry, |chunk| {
+                key.search(chunk);
+                tree.read(chunk);
+            })?;
         }
     }
     let (manifest, snapshot_bytes) = manifest
@@ -210,6 +218,7 @@ fn read_entries(archive: &mut tar::Archive<impl Read>) -> io::Result<Manifest> {
     }
     Ok(Manifest {
         snapshot_bytes,
+        compacted_bytes: tree.compacted_bytes(),
         ..manifest
     })
 }

@@ -34,6 +34,8 @@ pub struct Survey {
     pub free_bytes: Option<u64>,
     /// The size of the host's etcd data.
     pub data_bytes: u64,
+    /// The quota of the host's etcd member, if it has had one.
+    pub quota_bytes: Option<u64>,
 }
 
 /// The progress of a restore on one host.
@@ -79,6 +81,7 @@ impl Survey {
             recovery_problem: cause("recovery-problem"),
             keeps_ca: flag(output, "restore-keeps-ca"),
             raises_revision: flag(output, "restore-raises-revision"),
+            quota_bytes: word("restore-quota").and_then(|it| it.parse().ok()),
             free_bytes: bytes("restore-space"),
             data_bytes: bytes("restore-data").unwrap_or_default(),
         })

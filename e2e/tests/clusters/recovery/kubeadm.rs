@@ -125,7 +125,26 @@ pub async fn fill_etcd(cluster: &mut Cluster<'_>) -> Result<()> {
         .patch(json!({"rollout": {"maintenance": null}}))
         .await?;
     cluster.settle("defragmented automatically").await?;
-    cluster.write("cp-01", "automatically").await
+    cluster.write("cp-01", "automatically").await?;
+
+    // No compaction frees the space of distinct keys.
+    cluster.on(
+        "cp-01",
+        &format!(
+            "while head -c 1400000 /dev/zero | ({ETCDCTL} put /filler/$(date +%s%N)); do :; done"
+        ),
+    )?;
+    cluster.nico(&["etcd", "backup", "home"]).await?;
+    cluster.on(
+        "cp-01",
+        "sed -i s/bytes=20000000/bytes=10000000/ /etc/kubernetes/manifests/etcd.yaml",
+    )?;
+    cluster
+        .is_refused(
+            &["etcd", "restore", "home", "--dry-run"],
+            "after a compaction, and etcd's quota is",
+        )
+        .await
 }
 
 async fn fill(cluster: &Cluster<'_>) -> Result<()> {

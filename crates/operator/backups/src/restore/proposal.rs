@@ -164,6 +164,7 @@ pub(super) fn target(
             .or_else(|| {
                 (survey.keeps_ca && has_other_ca(survey, backup)).then(|| other_ca.to_owned())
             })
+            .or_else(|| lack_of_quota(survey, backup.compacted_bytes))
             // The backup, the new data, and the copy that a distribution or a defragmentation makes.
             .or_else(|| lack_of_space(survey, backup.snapshot_bytes.saturating_mul(3)))
     };
@@ -238,6 +239,15 @@ pub(super) fn earlier_incarnation(backups: &[EtcdBackup], chosen: &str) -> Optio
 pub(super) fn has_other_ca(host: &Survey, backup: &Manifest) -> bool {
     let hashes = host.ca.as_ref().zip(backup.incarnation.as_ref());
     hashes.is_some_and(|(own, start)| !own.starts_with(start))
+}
+
+fn lack_of_quota(host: &Survey, bytes: u64) -> Option<String> {
+    let quota = size(host.quota_bytes.filter(|it| *it <= bytes)?);
+    Some(format!(
+        "the backup needs {} after a compaction, and etcd's quota is {quota}; raise `quota-backend-bytes`, or choose \
+         another backup",
+        size(bytes)
+    ))
 }
 
 fn lack_of_space(host: &Survey, bytes: u64) -> Option<String> {

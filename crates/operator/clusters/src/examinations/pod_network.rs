@@ -29,7 +29,7 @@ pub(super) async fn test(
     for peer in &subject.peers {
         let connect = format!("connect '{}'", SocketAddr::new(pod, DISCARD_PORT));
         let cause = match run(sources, peer, connect).await {
-            // A firewall that rejects looks the same from outside. Docker keeps its namespaces elsewhere.
+            // A firewall that rejects looks the same from outside. A Pod in a virtual machine may have no namespace.
             Ok(_) if before.is_empty() || refusals().await? != before => return Ok(()),
             Ok(_) => "a firewall rejects the connection".to_owned(),
             Err(cause) => cause,
@@ -54,5 +54,38 @@ async fn run(sources: Sources<'_>, name: &MachineName, call: String) -> Result<S
     match output.status {
         0 => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
         _ => Err(String::from_utf8_lossy(&output.stderr).trim().to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use super::*;
+
+    #[test]
+    fn refusals_are_counted_in_a_namespace_without_a_name() {
+        let isolated = |script: &str| {
+            Command::new("unshare")
+                .args([
+                    "--map-root-user",
+                    "--net",
+                    "--pid",
+                    "--fork",
+                    "--mount-proc",
+                    "sh",
+                    "-c",
+                    script,
+                ])
+                .output()
+                .unwrap()
+        };
+        if !isolated("true").status.success() {
+            return nico_requirements::skip("user namespaces are not available");
+        }
+        let output = isolated(&format!(
+            "{FUNCTIONS}ip link set lo up; refusals 127.0.0.1; connect 127.0.0.1:9 && refusals 127.0.0.1"
+        ));
+        assert_eq!(output.stdout, b"refusals: 0\nrefusals: 1\n", "{output:?}");
     }
 }

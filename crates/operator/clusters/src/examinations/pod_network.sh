@@ -19,7 +19,8 @@ connect() {
 # usage: refusals ADDRESS
 # Prints how many connections the Pod's own network stack has refused, which is the field OutRsts.
 refusals() {
-  for namespace in /run/netns/*; do
+  # Docker does not list its namespaces in /run/netns.
+  stat -Lc '%i %n' /run/netns/* /proc/[0-9]*/ns/net 2>/dev/null | sort -nu | while read -r _ namespace; do
     nsenter --net="$namespace" ip -oneline address show 2>/dev/null | grep -qF " $1/" || continue
     echo "refusals: $(nsenter --net="$namespace" grep '^Tcp: [0-9]' /proc/net/snmp | cut -d ' ' -f 15)"
   done

@@ -53,6 +53,7 @@ free_space() {
 #   restore-raises-revision: yes | no
 #   restore-space: KIB
 #   restore-data: KIB         the size of its etcd data
+#   restore-quota: BYTES      if it has the settings of an etcd member
 #   restore-problem: found CAUSE
 #   recovery-problem: found CAUSE
 survey() {
@@ -72,6 +73,7 @@ survey() {
   [ "$distribution" = none ] || locate_etcd
   echo "restore-space: $(free_space "$state" "$etcd_data")"
   echo "restore-data: $(du -sk "$etcd_data" 2>/dev/null | cut -f1)"
+  [ -z "${etcd_settings-}" ] || echo "restore-quota: $(etcd_quota)"
   recovery_problem | sed -n '1s/^/recovery-problem: found /p'
   restore_problem | sed -n '1s/^/restore-problem: found /p'
 }
