@@ -3086,6 +3086,24 @@ spec:
                 description: Warning about an activation that had problems but was not rolled back.
                 nullable: true
                 type: string
+              reset:
+                description: >-
+                  The system of `onRemoveFlake`, which is staged before the machine leaves its
+                  cluster. Empty until then.
+                nullable: true
+                properties:
+                  generation:
+                    description: Generation of the spec for which the system was requested.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  systemPath:
+                    description: >-
+                      Nix store path of the system. Absent if the flake was fetched, but the system
+                      could not be staged.
+                    nullable: true
+                    type: string
+                type: object
               runningSystemPath:
                 description: |-
                   Nix store path of the system that runs until the next reboot. Absent if it equals

@@ -88,6 +88,10 @@ pub const KUBECONFIG_MACHINE: &str = "nico.homystack.com/kubeconfig-machine";
 /// assumed to run the configuration, although the status is missing.
 pub const RESTORED: &str = "nico.homystack.com/restored";
 
+/// Annotation on the NixosConfiguration of a leaving machine, with its generation: the system of `onRemoveFlake` is
+/// staged on the host.
+pub const STAGE_RESET: &str = "nico.homystack.com/stage-reset";
+
 /// Annotation on a KubernetesCluster with `spec.adopted`: the commit whose plan the user has confirmed
 /// in `nico adopt`. The adoption starts only while `spec.ref` resolves to this commit.
 pub const ADOPTION_CONFIRMED: &str = "nico.homystack.com/adoption-confirmed";

@@ -338,6 +338,9 @@ pub struct NixosConfigurationStatus {
     /// The system that was applied before the current update. A rollback to it needs no source.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub previous: Option<StagedSystem>,
+    /// The system of `onRemoveFlake`, which is staged before the machine leaves its cluster. Empty until then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reset: Option<StagedReset>,
     /// True if the reported drift is a join token that the host does not use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outdated_token: Option<bool>,
@@ -364,6 +367,18 @@ pub struct StagedSystem {
     /// Hash (`sha256:…`) of all inputs that determine the system, except the commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub configuration_hash: Option<String>,
+}
+
+/// The system with which a machine can be reset while Git is unavailable.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StagedReset {
+    /// Generation of the spec for which the system was requested.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub generation: Option<i64>,
+    /// Nix store path of the system. Absent if the flake was fetched, but the system could not be staged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub system_path: Option<String>,
 }
 
 /// One attempt to apply a configuration.
@@ -487,6 +502,19 @@ impl NixosConfiguration {
     pub fn owning_cluster(&self) -> Option<&OwnerReference> {
         let mut owners = self.owner_references().iter();
         owners.find(|owner| owner.kind == "KubernetesCluster")
+    }
+
+    /// Whether the controller can stage the reset system for this generation, and has not tried to.
+    pub fn lacks_reset(&self) -> bool {
+        let reset = self.status.as_ref().and_then(|it| it.reset.as_ref());
+        reset.is_some_and(|it| it.generation != self.metadata.generation)
+    }
+
+    /// Whether the reset system has been requested for this generation: see [`labels::STAGE_RESET`].
+    pub fn is_reset_requested(&self) -> bool {
+        self.annotations()
+            .get(labels::STAGE_RESET)
+            .is_some_and(|it| it.parse().ok() == self.metadata.generation)
     }
 
     /// Whether the machine leaves its cluster: see [`labels::REMOVAL_APPROVED`].

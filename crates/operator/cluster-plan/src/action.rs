@@ -121,6 +121,15 @@ pub enum Action {
         /// The value of the annotation.
         request: String,
     },
+    /// Has the reset system of a leaving machine staged, because Git may be unavailable after its drain.
+    StageReset {
+        /// The machine.
+        machine: MachineName,
+        /// Name of the NixosConfiguration.
+        name: String,
+        /// Its generation.
+        generation: i64,
+    },
     /// Sets or removes the `paused` annotation of a NixosConfiguration. A configuration that has never been
     /// applied needs no turn, so only this annotation keeps it from changing its machine.
     PauseConfiguration {

@@ -160,6 +160,16 @@ impl<'a> Executor<'a> {
             | Action::ForgetPreviousSpec(configuration)
             | Action::RollBackConfiguration { configuration, .. }
             | Action::RecordFailure { configuration, .. } => self.apply(configuration).await,
+            Action::StageReset {
+                name, generation, ..
+            } => {
+                self.annotate_configuration(
+                    name,
+                    labels::STAGE_RESET,
+                    Some(&generation.to_string()),
+                )
+                .await
+            }
             Action::RetryConfiguration { name, request, .. } => {
                 self.annotate_configuration(name, labels::RECONCILE_AT, Some(request))
                     .await

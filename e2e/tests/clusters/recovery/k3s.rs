@@ -104,3 +104,55 @@ pub async fn break_the_pod_network(cluster: &mut Cluster<'_>) -> Result<()> {
     }
     Ok(())
 }
+
+/// The Git server goes down in the middle of a removal, and the operator loses its copy of the repository.
+pub async fn remove_without_git(cluster: &mut Cluster<'_>) -> Result<()> {
+    let closed = json!({"timeZone": "UTC", "windows": [{"start": hour(6), "end": hour(7)}]});
+    cluster
+        .patch(json!({"dataPlane": {"machines": []}, "rollout": {"maintenance": closed}}))
+        .await?;
+    cluster.wait_for_notice("maintenance window").await?;
+    cluster.lab.stack.kill_operator();
+    let repository = std::path::PathBuf::from(
+        cluster
+            .lab
+            .stack
+            .sandbox()
+            .repository()
+            .url()
+            .replace("file://", ""),
+    );
+    std::fs::rename(&repository, repository.with_extension("away"))?;
+    std::fs::remove_dir_all(
+        cluster
+            .lab
+            .stack
+            .sandbox()
+            .directory()
+            .join("operator/state"),
+    )?;
+    cluster.lab.restart_operator()?;
+    cluster
+        .patch(json!({"rollout": {"maintenance": null}}))
+        .await?;
+    cluster
+        .wait_for("the release", async |it| {
+            let machine = cluster.lab.machines().get("w-01").await?;
+            ensure!(
+                machine.label(nico_api::labels::CLUSTER).is_none(),
+                "{:?}",
+                it.blockers
+            );
+            Ok(())
+        })
+        .await?;
+    cluster
+        .on("w-01", "test ! -e /etc/systemd/system/k3s.service")
+        .map(drop)
+}
+
+fn hour(from_now: i64) -> String {
+    (jiff::Timestamp::now() + jiff::SignedDuration::from_hours(from_now))
+        .strftime("%H:00")
+        .to_string()
+}

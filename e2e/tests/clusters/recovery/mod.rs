@@ -135,6 +135,12 @@ async fn k0s_recovers_and_is_restored() -> Result<()> {
     recover_and_restore(K0s).await
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn a_removal_is_finished_without_git() -> Result<()> {
+    Cluster::run(Kind::SingleK3s, &["w-01"], k3s::remove_without_git).await
+}
+
 async fn recover_and_restore(distribution: Distribution) -> Result<()> {
     Cluster::run(Kind::Simulated(distribution), &["w-01"], async |cluster| {
         steps::recover(cluster).await?;

@@ -246,7 +246,8 @@ impl Action {
                     "NixosConfiguration {configuration} has installed it, and its disk must not be wiped again"
                 ),
             ),
-            Self::RetryConfiguration { machine, name, .. } => step(
+            Self::StageReset { machine, .. } => step(Some(machine), format!("stage the reset system on {machine}"), "it is leaving the cluster".to_owned()),
+Self::RetryConfiguration { machine, name, .. } => step(
                 Some(machine),
                 format!("retry NixosConfiguration {name}"),
                 "it is stalled, and the cluster's reconcile-at annotation requests a retry"

@@ -340,6 +340,7 @@ impl World {
             Action::SetSecretOwner { .. }
             | Action::DeleteNodePassword { .. }
             | Action::RetryConfiguration { .. }
+            | Action::StageReset { .. }
             | Action::MarkInstalled { .. }
             | Action::PublishKubeconfig(_)
             | Action::RenewKubeconfig { .. } => {}

@@ -16,6 +16,7 @@ mod installing;
 mod locking;
 pub(super) mod logs;
 mod reporting;
+pub(super) mod reset;
 mod sessions;
 mod space;
 
@@ -114,27 +115,13 @@ pub(super) async fn apply(
     configuration: &NixosConfiguration,
     attempt: &Apply,
 ) -> Result<(), ApplyError> {
-    let mut progress = attempt.progress.clone();
-    progress.start(
+    let mut run = Run::new(reconciler, configuration, attempt);
+    run.progress.start(
         &attempt.desired,
         attempt.started_at,
         attempt.failures,
         Timestamp::now(),
     );
-    let mut run = Run {
-        reconciler,
-        configuration,
-        attempt,
-        progress,
-        step: Step::Source,
-        progress_sender: ProgressSender::default(),
-        unacknowledged: None,
-        has_deferred_files: false,
-        revisions: None,
-        lock: None,
-        stop: reconciler.context.shutdown.child_token(),
-        redactor: attempt.desired.files.redactor.clone(),
-    };
     if run.is_disk_still_full().await {
         return Err(ApplyError::AwaitingSpace);
     }
@@ -150,7 +137,28 @@ pub(super) async fn apply(
     }
 }
 
-impl Run<'_> {
+impl<'a> Run<'a> {
+    fn new(
+        reconciler: &'a Reconciler,
+        configuration: &'a NixosConfiguration,
+        attempt: &'a Apply,
+    ) -> Self {
+        Self {
+            reconciler,
+            configuration,
+            attempt,
+            progress: attempt.progress.clone(),
+            step: Step::Source,
+            progress_sender: ProgressSender::default(),
+            unacknowledged: None,
+            has_deferred_files: false,
+            revisions: None,
+            lock: None,
+            stop: reconciler.context.shutdown.child_token(),
+            redactor: attempt.desired.files.redactor.clone(),
+        }
+    }
+
     async fn steps(&mut self) -> Result<(), StepError> {
         let system = match self.resumed_system().await {
             Some(system) => system,

@@ -15,7 +15,7 @@ use nico_runtime::category::{Categorized, Category};
 use nico_runtime::events::{Event, EventKind};
 use nico_runtime::{finalizers, status};
 
-use super::apply::{ApplyError, apply};
+use super::apply::{ApplyError, apply, reset};
 use super::controller::Reconciler;
 use super::desired::{Blocker, Purpose};
 use super::host_errors;
@@ -138,6 +138,9 @@ async fn execute_all(
                 let reason = MachineReason::ClusterRemains;
                 release(reconciler, configuration, &machine, reason, left_behind).await?;
             }
+            Action::StageReset(attempt) => reset::stage(reconciler, configuration, &attempt)
+                .await
+                .map_err(failed("write the status"))?,
             Action::ReportAbandonedHost => report_abandoned_host(reconciler, configuration).await,
             Action::ReleaseRunning(machine) => {
                 let note = format!(

@@ -32,6 +32,8 @@ pub(super) struct Observed {
     pub(super) previous_machine: Option<Machine>,
     /// The desired state of the machine. `None` if this reconcile does not need it.
     pub(super) desired: Option<Result<Desired, Blocker>>,
+    /// The state after a reset, while the cluster waits for that system to be staged.
+    pub(super) reset: Option<Desired>,
 }
 
 /// Reads the inputs of reconciles.
@@ -99,12 +101,25 @@ impl Observer {
             }
             _ => None,
         };
+        let reset = match &machine {
+            Some(machine)
+                if !is_deleted
+                    && configuration.lacks_reset()
+                    && configuration.is_reset_requested() =>
+            {
+                self.desired(&configuration, machine, Purpose::Remove)
+                    .await?
+                    .ok()
+            }
+            _ => None,
+        };
         Ok(Some(Observed {
             configuration,
             machine,
             holder,
             previous_machine,
             desired,
+            reset,
         }))
     }
 

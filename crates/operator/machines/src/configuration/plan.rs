@@ -49,6 +49,8 @@ pub(super) enum Action {
     Claim(Machine),
     /// Change the host.
     Apply(Box<Apply>),
+    /// Stage the reset system.
+    StageReset(Box<Apply>),
     /// Remove the configuration's host files. They are not in the Nix store, so activating another
     /// configuration would not remove them.
     RemoveFiles {
@@ -141,7 +143,8 @@ pub(super) fn plan(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) 
                 }),
         });
     }
-    let rest = plan_install(observed, policy, now);
+    let mut rest = plan_install(observed, policy, now);
+    removal::prepare(observed, &mut rest, now);
     actions.extend(rest.actions);
     Plan {
         actions,

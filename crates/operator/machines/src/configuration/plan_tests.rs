@@ -44,6 +44,7 @@ fn observed() -> Observed {
     configuration.metadata.generation = Some(1);
     configuration.metadata.finalizers = Some(vec![CONFIGURATION_FINALIZER.to_owned()]);
     Observed {
+        reset: None,
         desired: Some(Ok(desired(&configuration, Purpose::Install, 'a'))),
         configuration,
         machine: Some(Machine::default()),
@@ -125,6 +126,7 @@ fn names(plan: &Plan) -> Vec<&'static str> {
     plan.actions
         .iter()
         .map(|action| match action {
+            Action::StageReset(_) => "stage the reset",
             Action::AddFinalizer => "add finalizer",
             Action::RemoveFinalizer => "remove finalizer",
             Action::ReportAbandonedHost => "report abandoned host",

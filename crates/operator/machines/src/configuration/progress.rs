@@ -15,7 +15,7 @@ use nico_api::names::StorePath;
 use nico_api::nixos_configuration::conditions::{
     ACTIVATED, BUILT, COPIED, EVALUATED, READY, SOURCE_READY, STALLED,
 };
-use nico_api::nixos_configuration::{Attempt, Outcome, Reboot, StagedSystem, Step};
+use nico_api::nixos_configuration::{Attempt, Outcome, Reboot, StagedReset, StagedSystem, Step};
 use nico_api::reason::ConfigurationReason;
 use nico_runtime::category::Category;
 
@@ -239,6 +239,11 @@ impl Progress {
         if let Some(attempt) = &mut self.status.last_attempt {
             attempt.reboot = Some(reboot);
         }
+    }
+
+    /// Records the state of the reset system.
+    pub(super) fn set_reset(&mut self, reset: StagedReset) {
+        self.status.reset = Some(reset);
     }
 
     /// Records that Kubernetes is stopped on the machine.

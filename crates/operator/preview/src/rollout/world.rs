@@ -86,6 +86,9 @@ impl<'a> World<'a> {
         // The cluster replaces a configuration that a user has deleted with an equal one.
         for configuration in observed.configurations.values_mut() {
             configuration.metadata.deletion_timestamp = None;
+            if let Some(status) = &mut configuration.status {
+                status.reset = None;
+            }
         }
         if observed.join_token == OwnedSecret::Missing {
             observed.join_token = OwnedSecret::Foreign;

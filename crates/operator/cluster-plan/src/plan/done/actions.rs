@@ -75,6 +75,7 @@ pub(crate) fn of(
     actions.extend(reclaims);
     actions.extend(stale_etcd_objects(inventory));
     actions.extend(retries(inventory, assessment));
+    actions.extend(resets(inventory, assessment));
     actions.extend(installed(inventory, assessment));
     actions.extend(kubeconfig(observed, assessment, now));
     actions.extend(defragmentation::due(inventory, now));
@@ -182,6 +183,27 @@ fn retries(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
             })
         })
         .collect()
+}
+
+/// Requests the reset systems for which removals are waiting.
+fn resets(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
+    let waiting = assessment
+        .rollout
+        .blocked
+        .iter()
+        .filter(|it| it.blocker == Blocker::ResetNotStaged);
+    Vec::from_iter(waiting.filter_map(|it| {
+        let machine = it.machine.clone()?;
+        let configuration = inventory
+            .get(&machine)
+            .configuration
+            .filter(|it| !it.is_reset_requested())?;
+        Some(Action::StageReset {
+            name: configuration.name_any(),
+            generation: configuration.metadata.generation?,
+            machine,
+        })
+    }))
 }
 
 /// Publishes or renews the kubeconfig.

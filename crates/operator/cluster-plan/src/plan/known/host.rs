@@ -1,7 +1,9 @@
 //! The state of a machine's host.
 
 use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
 use nico_api::etcd_restore::Mark;
+use nico_api::labels::FORCE_REMOVE;
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::Reboot;
 
@@ -21,6 +23,8 @@ pub struct Host {
     pub(crate) is_emptied: bool,
     /// Whether the last probe over SSH has failed.
     pub(crate) is_unreachable: bool,
+    /// Whether the reset system could be staged on the host, and is not.
+    pub(crate) lacks_reset: bool,
     /// The reboot during the last attempt to apply the configuration, and the end of that attempt.
     pub(crate) reboot: Option<(Reboot, Option<Timestamp>)>,
     /// Whether the host is a control plane that registers no Node.
@@ -68,6 +72,13 @@ impl Host {
                     && !it.is_in_maintenance()
                     && it.duplicate().is_none()
                     && !Mark::excludes(it)
+            }),
+            lacks_reset: view.configuration.is_some_and(|it| {
+                it.lacks_reset()
+                    && it
+                        .annotations()
+                        .get(FORCE_REMOVE)
+                        .is_none_or(|it| it != "true")
             }),
             is_emptied: view.machine.is_some_and(Mark::is_rejoining),
             is_unreachable: view.machine.is_some_and(|it| !it.is_discoverable()),

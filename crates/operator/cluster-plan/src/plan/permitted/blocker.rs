@@ -45,6 +45,8 @@ pub enum Blocker {
     NotStaged(String),
     #[error("the revision is not staged on {} yet", list(.0))]
     OthersNotStaged(Vec<MachineName>),
+    #[error("its reset system has to be fetched from Git and staged first")]
+    ResetNotStaged,
     #[error("{} must {} first", list(.1), completion(*.0))]
     AnotherChangeFirst(Change, Vec<MachineName>),
     #[error("Pods have not started on {} since {} update", list(.0), if .0.len() == 1 { "its" } else { "their" })]
@@ -158,7 +160,9 @@ impl Blocker {
             Self::StateUnknown(_) | Self::JustRecovered(_) | Self::Missing(_) => {
                 Reason::StateUnknown
             }
-            Self::NotStaged(_) | Self::OthersNotStaged(_) => Reason::NotStaged,
+            Self::NotStaged(_) | Self::OthersNotStaged(_) | Self::ResetNotStaged => {
+                Reason::NotStaged
+            }
             Self::AnotherChangeFirst(..)
             | Self::PodsStarting(_)
             | Self::MemberRemovalFirst

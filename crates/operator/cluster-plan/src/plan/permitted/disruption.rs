@@ -235,7 +235,15 @@ pub(crate) fn check(
         Disruption::ResumeRestart(machine) => {
             blockers.extend(restart_rules::rolling_restart(cluster, machine));
         }
-        Disruption::Remove(machine) => blockers.extend(removal_rules::machine(cluster, machine)),
+        Disruption::Remove(machine) => {
+            blockers.extend(removal_rules::machine(cluster, machine));
+            // The Git server may need this node.
+            let lacks_reset = disruption
+                .begins(cluster)
+                .is_some_and(|it| it.host.lacks_reset && it.host.is_available);
+            blockers
+                .extend((lacks_reset && blockers.is_empty()).then_some(Blocker::ResetNotStaged));
+        }
         Disruption::DeleteNode(machine) => blockers.extend(removal_rules::node(cluster, machine)),
         Disruption::Defragment(machine) => {
             blockers.extend(restart_rules::defragmentation(cluster, machine));

@@ -37,10 +37,10 @@ impl Run<'_> {
         let has_begun = NodeChange::without_previous(self.configuration)
             .changing_since
             .is_some();
-        let stored = self
-            .attempt
-            .stored_system()
-            .filter(|_| has_begun && *installation == Installation::Skip);
+        let stored = self.attempt.stored_system().filter(|_| {
+            (has_begun || self.configuration.is_removal_approved())
+                && *installation == Installation::Skip
+        });
         match (self.build_from_source(installation).await, stored) {
             (Err(error @ (StepError::Mirror(_) | StepError::Nix(_))), Some(system)) => {
                 let reason = error.reason(self.step).as_str();
@@ -85,7 +85,7 @@ impl Run<'_> {
 
     /// Builds the system, and the disko script if that was evaluated. A local build is tried first even if the host
     /// has another architecture, because only Nix knows whether it has a remote builder for it.
-    async fn build(
+    pub(super) async fn build(
         &self,
         evaluated: Evaluated,
         installation: &Installation,

@@ -18,9 +18,10 @@ use nico_api::{Machine, NixosConfiguration};
 use super::super::desired::Purpose;
 use super::super::observe::{Observed, has_finalizer};
 use super::super::progress::touched_the_host;
-use super::turn::is_adopted;
+use super::turn::{Permission, is_adopted};
 use super::{
-    Action, Plan, RequeuePolicy, attempt, blocked, is_attempt_for, progress, ready_to_start, status,
+    Action, Apply, Plan, RequeuePolicy, attempt, blocked, is_attempt_for, progress, ready_to_start,
+    status,
 };
 use crate::claim::Holder;
 
@@ -120,6 +121,31 @@ pub(super) fn plan(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) 
         plan.actions.extend(finish(None).actions);
     }
     plan
+}
+
+/// Adds the staging of the reset system to a plan that does not change the host.
+pub(super) fn prepare(observed: &Observed, plan: &mut Plan, now: Timestamp) {
+    let (Some(machine), Some(desired)) = (&observed.machine, &observed.reset) else {
+        return;
+    };
+    let progress = match &plan.actions[..] {
+        [] => progress(&observed.configuration, Purpose::Install),
+        [Action::Report(progress)] => progress.clone(),
+        _ => return,
+    };
+    let mut desired = desired.clone();
+    desired.request.hold = true;
+    plan.actions.push(Action::StageReset(Box::new(Apply {
+        machine: machine.clone(),
+        desired,
+        progress,
+        started_at: now,
+        failures: 0,
+        resumed_from: None,
+        can_be_paused: false,
+        permission: Permission::Verify,
+        is_adopted: false,
+    })));
 }
 
 /// Returns whether Kubernetes must be stopped before the desired state is even resolved. This is

@@ -7,11 +7,12 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::labels::{ADOPTED, CLUSTER, RESTORED, ROLE};
 use nico_api::names::StorePath;
+use nico_api::nixos_configuration::StagedReset;
 use nico_api::nixos_configuration::{Outcome, Step};
 use nico_api::node_change::NodeChange;
 use nico_api::{Machine, NixosConfiguration};
 
-use super::super::desired::Desired;
+use super::super::desired::{Desired, Purpose};
 use super::super::drift;
 use super::super::observe::Observed;
 use super::super::progress::{Progress, Refusal};
@@ -119,6 +120,9 @@ pub(super) fn plan(
     now: Timestamp,
 ) -> Plan {
     let request = &desired.request;
+    if observed.configuration.spec.on_remove_flake.is_some() && progress.status().reset.is_none() {
+        progress.set_reset(StagedReset::default());
+    }
     let is_applied = has_applied(progress.status(), desired);
     // A pending reboot is drift only if the applied spec allows reboots.
     let may_reboot = request.may_reboot && is_applied;
@@ -181,6 +185,9 @@ impl Apply {
     /// unavailable: the staged one, the applied one, or the one before that.
     pub(in super::super) fn stored_system(&self) -> Option<StorePath> {
         let (status, desired) = (self.progress.status(), &self.desired);
+        if desired.request.purpose == Purpose::Remove {
+            return status.reset.as_ref()?.system_path.as_ref()?.parse().ok();
+        }
         let applied = self.progress.applied_system();
         let mut stored = [&status.staged, &applied, &status.previous]
             .into_iter()

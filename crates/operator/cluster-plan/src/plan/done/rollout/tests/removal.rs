@@ -188,3 +188,16 @@ fn control_plane_nodes_that_were_both_drained_still_leave_one_at_a_time() {
     let case = Case::of(&["cp-01 current ready"]).leaving(&leaving);
     assert_eq!(case.moves(), ["delete node of cp-02", "remove cp-02"]);
 }
+
+#[test]
+fn only_a_serving_node_waits_for_its_reset_system_and_only_before_its_drain() {
+    for (line, expected) in [
+        ("w-02 current ready", ""),
+        ("w-02 draining ready", "remove w-02"),
+        ("w-02 current down", "remove w-02"),
+    ] {
+        let mut case = Case::of(&["cp-01 current ready", "w-01 current ready"]).leaving(&[line]);
+        case.leaving[0].host.lacks_reset = true;
+        assert_eq!(case.moves().concat(), expected, "{line}");
+    }
+}
