@@ -17,6 +17,10 @@
         };
       }) self.packages;
 
+      checks.x86_64-linux.vm = nixpkgs.legacyPackages.x86_64-linux.testers.runNixOSTest (
+        import ./packaging/nix/vm-test.nix self
+      );
+
       nixosModules.default =
         { lib, pkgs, ... }:
         {

@@ -2635,6 +2635,12 @@ spec:
                     - Boot
                     - Test
                     type: string
+                  bootTimeout:
+                    description: |-
+                      Time after which a trial boot that hangs or has no network ends in the previous system. The default is 5
+                      minutes. With `0s`, a new kernel becomes the boot default without a trial.
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
+                    type: string
                   confirmTimeout:
                     description: |-
                       Time that the host waits for NICO to confirm the activation over a new SSH connection before
@@ -3144,6 +3150,23 @@ spec:
                 description: Name of the Machine to which the configuration is applied.
                 nullable: true
                 type: string
+              trial:
+                description: >-
+                  Set while the system has booted on trial, and becomes the boot default only
+                  once its Node is healthy.
+                nullable: true
+                properties:
+                  bootId:
+                    description: The kernel's ID of the boot.
+                    type: string
+                  since:
+                    description: Time at which NICO found the host in this boot.
+                    format: date-time
+                    type: string
+                required:
+                - bootId
+                - since
+                type: object
             type: object
         required:
         - spec

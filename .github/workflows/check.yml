@@ -54,3 +54,13 @@ jobs:
         run: |
           rustup toolchain install 1.95 --profile minimal
           cargo +1.95 test --locked -p nico-enrolment --lib real_nixpkgs -- --ignored
+
+  vm:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+      - uses: cachix/install-nix-action@v31
+        with:
+          enable_kvm: true
+      - run: nix flake check --print-build-logs

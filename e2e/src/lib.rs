@@ -7,6 +7,7 @@
 
 pub mod accidents;
 mod api;
+pub mod boot;
 mod helm;
 mod lab;
 mod management;

@@ -55,6 +55,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The etcd of {{ $labels.namespace }}/{{ $labels.cluster }} is nearly full. Run `nico etcd defrag`."
+      - alert: NicoRebootPending
+        # A weekly maintenance window opens within this time.
+        expr: max by (namespace, configuration) (nio_reboot_required) == 1
+        for: 8d
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.namespace }}/{{ $labels.configuration }} has needed a reboot for over a week. See `nico status`."
       - alert: NicoCertificateExpiring
         expr: max by (namespace, cluster) (nico_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
         for: 1h

@@ -14,3 +14,4 @@ mod real_k3s;
 mod recovery;
 mod renaming;
 mod status_command;
+mod trial_boots;

@@ -14,6 +14,7 @@ mod mistakes;
 mod networks;
 mod operations;
 mod progress;
+mod qemu;
 mod reboots;
 mod removal;
 mod retries;

@@ -127,3 +127,90 @@ async fn a_unit_that_fails_only_after_the_reboot_causes_a_reboot_into_the_previo
     one.on_host("grep driver.service /var/lib/nio/failures && rm /var/lib/nio/failures")?;
     has_rolled_back(&one, "driver.service failed after the reboot").await
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_trial_boot_ends_without_a_person_and_without_the_operator() -> Result<()> {
+    if nico_e2e::skipped_without(&[("grub-editenv", "grub-common")]) {
+        return Ok(());
+    }
+    let mut one = start("Never").await?;
+    nico_e2e::boot::add_grub(
+        one.lab
+            .stack
+            .sandbox_mut()
+            .host_mut("m")
+            .context("the host")?,
+    )?;
+    let settings = |reboot| json!({"activation": {"reboot": reboot, "minHealthyTime": "0s", "bootTimeout": "8s"}});
+    let is_default = |content| {
+        format!(
+            "grep -x {content} $(grep -m 1 -o '/nix/store/[^/]*' /boot/grub/grub.cfg)/etc/content"
+        )
+    };
+    one.configure(settings("Never")).await?;
+
+    // A second commit does not make the unbooted kernel the fallback, and a reboot by command is a trial.
+    one.write("kernel", "panics")?;
+    for content in ["second", "third"] {
+        one.applied(&one.push(content, "")?).await?;
+    }
+    let operation = json!({"apiVersion": "nio.homystack.com/v1alpha1", "kind": "MachineOperation", "metadata": {"name": "reboot"},
+        "spec": {"type": "Reboot", "machineRef": {"name": "m"}}});
+    one.lab.apply(&operation.to_string()).await?;
+    one.rebooted().await?;
+    has_rolled_back(&one, "the new system did not boot").await?;
+    ensure!(
+        one.lab
+            .kubectl(&["get", "machineoperations"])
+            .await?
+            .contains("Failed")
+    );
+
+    // After a power cut, the host decides by itself.
+    one.write("kernel", "good")?;
+    one.applied(&one.push("offline", "")?).await?;
+    one.lab.stack.kill_operator();
+    one.power_cycle()?;
+    one.on_host("ip link set eth0 down")?;
+    one.rebooted().await?;
+    one.lab.restart_operator()?;
+    has_rolled_back(&one, "the host was without an address after 8 s").await?;
+
+    one.applied(&one.push("online", "")?).await?;
+    one.on_host(&is_default("first"))?;
+    one.lab.stack.kill_operator();
+    one.power_cycle()?;
+    one.until(&is_default("online")).await?;
+    one.no_guard_is_left().await?;
+    one.lab.restart_operator()?;
+
+    // The data may have been converted.
+    one.write("kernel", "better")?;
+    one.write(
+        "units.nix",
+        r#"{ "data.service".text = "${builtins.toFile "etcd-3.6.4" ""}"; }"#,
+    )?;
+    let status = one.applied(&one.push("upgraded", "")?).await?.status;
+    ensure!(
+        status
+            .and_then(|it| it.remark)
+            .is_some_and(|it| it.contains("no automatic fallback"))
+    );
+    one.on_host(&is_default("upgraded"))?;
+    one.power_cycle()?;
+
+    // GRUB turns out not to save its variables.
+    one.on_host("touch /boot/read-only")?;
+    one.configure(settings("IfNeeded")).await?;
+    one.write("kernel", "best")?;
+    one.push("ignored", "")?;
+    one.rebooted().await?;
+    ensure!(
+        one.reason("RolledBack")
+            .await?
+            .contains("GRUB failed to start the trial")
+    );
+    let commit = one.push("unprotected", "")?;
+    one.rebooted().await?;
+    one.applied(&commit).await.map(drop)
+}

@@ -54,3 +54,12 @@ tests:
           - {labels: '{alertname="NicoKubeconfigExpiring"}', value: 1}
           - {labels: '{alertname="NicoBackupFailing"}', value: 1}
           - {labels: '{alertname="NicoEtcdNearlyFull"}', value: 1}
+  - name: a reboot that nobody does
+    interval: 4m
+    input_series:
+      - {series: 'nio_reboot_required{configuration="forgotten"}', values: 1x3000}
+      - {series: 'nio_reboot_required{configuration="weekly"}', values: 1x2520 0x480}
+    promql_expr_test:
+      - expr: max by (configuration) (max_over_time(ALERTS{alertname="NicoRebootPending", alertstate="firing"}[9d]))
+        eval_time: 8d1h
+        exp_samples: [{labels: '{configuration="forgotten"}', value: 1}]

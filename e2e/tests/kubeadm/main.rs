@@ -4,6 +4,7 @@ mod bad_commits;
 mod clients;
 mod cluster;
 mod credentials;
+mod installation;
 mod lifecycle;
 mod rbac;
 mod upkeep;

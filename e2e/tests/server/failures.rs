@@ -56,7 +56,7 @@ async fn create_cluster(laptop: &Laptop) -> Result<()> {
     poll_every_second(laptop)?;
     shell(
         laptop,
-        "cd clusters && echo '  rollout: {minHealthyTime: 8s}' >>manifests/cluster.yaml
+        "cd clusters && echo '    minHealthyTime: 8s' >>manifests/cluster.yaml
          git commit -qam 'Create the cluster' && git push -q",
     )?;
     rolled_out(laptop).await?;

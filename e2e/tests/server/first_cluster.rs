@@ -206,7 +206,7 @@ async fn a_failed_bring_up_goes_on_after_a_reconcile_and_an_old_backup_changes_n
     laptop.nico("backup backup.jsonl")?;
     shell(
         &laptop,
-        "cd clusters && echo '  rollout: {minHealthyTime: 0s}' >>manifests/cluster.yaml
+        "cd clusters && echo '    minHealthyTime: 0s' >>manifests/cluster.yaml
          echo '# new' >>authorized_keys && git commit -qam new && git push -q",
     )?;
     laptop.nico("reconcile home")?;

@@ -117,7 +117,7 @@ async fn first_run(laptop: &Laptop, browser: &Browser) -> Result<()> {
     poll_every_second(laptop)?;
     shell(
         laptop,
-        "cd clusters && echo '  rollout: {minHealthyTime: 0s}' >>manifests/cluster.yaml
+        "cd clusters && echo '    minHealthyTime: 0s' >>manifests/cluster.yaml
          git commit -qam 'Create the cluster' && git push -q --set-upstream origin HEAD",
     )?;
     browser.shows("The server has a repository now").await?;

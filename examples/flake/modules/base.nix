@@ -17,6 +17,9 @@ in
   # DHCP is the default. Set static addresses in hosts/.
   networking.useDHCP = lib.mkDefault true;
 
+  # The hardware watchdog, if there is one, resets a machine that has frozen.
+  systemd.settings.Manager.RuntimeWatchdogSec = lib.mkDefault "60s";
+
   services.openssh.enable = true;
   services.openssh.settings.PasswordAuthentication = false;
 

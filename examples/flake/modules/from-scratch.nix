@@ -47,5 +47,11 @@ in
     devices = lib.mkIf (!isx86) (lib.mkOverride 90 [ "nodev" ]);
     # Every kernel is copied to /boot, which has 1 GB. A machine's file can set another limit.
     configurationLimit = lib.mkOverride 900 10;
+    extraInstallCommands = ''
+      (
+      export PATH=${pkgs.efibootmgr}/bin:${pkgs.util-linux}/bin
+      ${builtins.readFile ./boot-entry.sh}
+      )
+    '';
   };
 }

@@ -92,6 +92,12 @@ pub const RESTORED: &str = "nico.homystack.com/restored";
 /// staged on the host.
 pub const STAGE_RESET: &str = "nico.homystack.com/stage-reset";
 
+/// Annotation on a NixosConfiguration, with the boot ID of `status.trial`: the system becomes the boot default.
+pub const TRIAL_PASSED: &str = "nico.homystack.com/trial-passed";
+
+/// Annotation on a NixosConfiguration, with the boot ID of `status.trial`: the host reboots into its previous system.
+pub const TRIAL_FAILED: &str = "nico.homystack.com/trial-failed";
+
 /// Annotation on a KubernetesCluster with `spec.adopted`: the commit whose plan the user has confirmed
 /// in `nico adopt`. The adoption starts only while `spec.ref` resolves to this commit.
 pub const ADOPTION_CONFIRMED: &str = "nico.homystack.com/adoption-confirmed";

@@ -14,7 +14,7 @@ use crate::netboot::Boot;
 use crate::reason::MachineReason;
 use crate::references::{PasswordReference, SecretReference};
 use crate::{condition, labels};
-pub use facts::{Disk, Facts, NixosFacts, OperatingSystem, retain_identifying};
+pub use facts::{Disk, Facts, NixosFacts, OperatingSystem, TrialState, retain_identifying};
 
 /// The address and SSH credentials of a host.
 #[derive(CustomResource, KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -81,3 +81,10 @@ impl Boot {
         format!("m-{}", self.mac.replace(':', ""))
     }
 }
+
+/// The URL of the installer for an architecture. It is replaced from time to time, so it has no fixed hash.
+pub fn installer_url(architecture: &str) -> String {
+    const RELEASE: &str =
+        "https://github.com/nix-community/nixos-images/releases/download/nixos-26.05";
+    format!("{RELEASE}/nixos-kexec-installer-noninteractive-{architecture}-linux.tar.gz")
+}

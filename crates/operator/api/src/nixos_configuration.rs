@@ -219,6 +219,12 @@ pub struct Activation {
     #[serde(deserialize_with = "crate::duration::deserialize_option")]
     #[schemars(schema_with = "crate::schema::duration")]
     pub min_healthy_time: Option<Duration>,
+    /// Time after which a trial boot that hangs or has no network ends in the previous system. The default is 5
+    /// minutes. With `0s`, a new kernel becomes the boot default without a trial.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "crate::duration::deserialize_option")]
+    #[schemars(schema_with = "crate::schema::duration")]
+    pub boot_timeout: Option<Duration>,
     /// Whether the host rolls back to the previous generation if the activation is not confirmed.
     #[serde(default = "default_true", skip_serializing_if = "Clone::clone")]
     pub rollback: bool,
@@ -245,6 +251,7 @@ impl Default for Activation {
             action: ActivationAction::default(),
             confirm_timeout: default_confirm_timeout(),
             min_healthy_time: None,
+            boot_timeout: None,
             rollback: true,
             reboot: RebootPolicy::default(),
         }
@@ -318,6 +325,9 @@ pub struct NixosConfigurationStatus {
     /// to take effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reboot_required: Option<bool>,
+    /// Set while the system has booted on trial, and becomes the boot default only once its Node is healthy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trial: Option<Trial>,
     /// systemd units that were failing both before and after the activation, and so caused no
     /// rollback. After a rollback, also the units that did not come back.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -367,6 +377,16 @@ pub struct StagedSystem {
     /// Hash (`sha256:…`) of all inputs that determine the system, except the commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub configuration_hash: Option<String>,
+}
+
+/// A trial boot that waits for the verdict of the machine's cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Trial {
+    /// The kernel's ID of the boot.
+    pub boot_id: String,
+    /// Time at which NICO found the host in this boot.
+    pub since: Time,
 }
 
 /// The system with which a machine can be reset while Git is unavailable.
@@ -504,6 +524,14 @@ impl NixosConfiguration {
         owners.find(|owner| owner.kind == "KubernetesCluster")
     }
 
+    /// Whether the trial boot in the status has passed; `None` until the cluster has decided.
+    pub fn trial_verdict(&self) -> Option<bool> {
+        let boot = &self.status.as_ref()?.trial.as_ref()?.boot_id;
+        [true, false]
+            .into_iter()
+            .find(|it| self.annotations().get(Trial::annotation(*it)) == Some(boot))
+    }
+
     /// Whether the controller can stage the reset system for this generation, and has not tried to.
     pub fn lacks_reset(&self) -> bool {
         let reset = self.status.as_ref().and_then(|it| it.reset.as_ref());
@@ -521,6 +549,17 @@ impl NixosConfiguration {
     pub fn is_removal_approved(&self) -> bool {
         let approved = self.annotations().get(labels::REMOVAL_APPROVED);
         approved.is_some() && approved == self.metadata.uid.as_ref()
+    }
+}
+
+impl Trial {
+    /// The annotation for a verdict.
+    pub fn annotation(has_passed: bool) -> &'static str {
+        if has_passed {
+            labels::TRIAL_PASSED
+        } else {
+            labels::TRIAL_FAILED
+        }
     }
 }
 

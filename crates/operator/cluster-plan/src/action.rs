@@ -121,6 +121,17 @@ pub enum Action {
         /// The value of the annotation.
         request: String,
     },
+    /// Ends a trial boot: its system becomes the default, or the host reboots into the previous one.
+    EndTrial {
+        /// The machine.
+        machine: MachineName,
+        /// Name of the NixosConfiguration.
+        name: String,
+        /// The ID of the boot.
+        boot_id: String,
+        /// Whether the node is healthy.
+        has_passed: bool,
+    },
     /// Has the reset system of a leaving machine staged, because Git may be unavailable after its drain.
     StageReset {
         /// The machine.

@@ -13,6 +13,7 @@ use kube::api::PostParams;
 use kube::core::NamespaceResourceScope;
 use kube::{Api, Client, Resource, ResourceExt};
 use nico_api::names::MachineName;
+use nico_api::nixos_configuration::Trial;
 use nico_api::{KubernetesCluster, MachineOperation, labels, node_change};
 use nico_runtime::category::{Categorized, Category};
 use nico_runtime::finalizers;
@@ -160,6 +161,15 @@ impl<'a> Executor<'a> {
             | Action::ForgetPreviousSpec(configuration)
             | Action::RollBackConfiguration { configuration, .. }
             | Action::RecordFailure { configuration, .. } => self.apply(configuration).await,
+            Action::EndTrial {
+                name,
+                boot_id,
+                has_passed,
+                ..
+            } => {
+                self.annotate_configuration(name, Trial::annotation(*has_passed), Some(boot_id))
+                    .await
+            }
             Action::StageReset {
                 name, generation, ..
             } => {

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::net::SocketAddrV4;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use nico_api::netboot::Boot;
 
 use crate::mac::Mac;
@@ -11,6 +12,10 @@ use crate::platform::Architecture;
 /// The query with which iPXE describes its machine. Free text is hexadecimal, because iPXE sends some characters
 /// unescaped that are not allowed in a URL.
 const QUERY: &str = "mac=${netX/mac}&arch=${buildarch}&uuid=${uuid}&serial=${serial:hexraw}&product=${product:hexraw}";
+
+/// Makes the installer ask for its lease with its MAC address, as the installed system does, so that both get one address.
+const LEASE_BY_MAC: &str = "[Service]\nExecStartPre=-+/bin/sh -c 'printf \"[DHCPv4]\\nClientIdentifier=mac\" | \
+    install -Dm644 /dev/stdin /run/systemd/network/99-ethernet-default-dhcp.network.d/nico.conf'\n";
 
 /// The maximum number of characters that are kept of a client's text.
 const MAX_TEXT: usize = 64;
@@ -61,10 +66,12 @@ pub(crate) fn describe_yourself(server: SocketAddrV4) -> String {
     format!("#!ipxe\nchain --autofree http://{server}/boot/script?{QUERY}\n")
 }
 
-/// The script of a USB stick. If the server cannot be reached or refuses, the firmware tries the next disk.
+/// The script of a USB stick. If no network card reaches the server, or it refuses, the firmware tries the next disk.
 pub(crate) fn of_stick(url: &str, token: &str) -> String {
     format!(
-        "#!ipxe\ndhcp || goto failed\nchain --autofree {url}/script?token={token}&{QUERY} || goto failed\n\
+        "#!ipxe\nset card:int32 0\n:next\nisset ${{net${{card}}/mac}} || goto failed\n\
+         dhcp net${{card}} && chain --autofree {url}/script?token={token}&{QUERY} ||\n\
+         ifclose net${{card}}\ninc card\ngoto next\n\
          :failed\necho Cannot boot from the NICO server at {url}\nsleep 10\nexit 1\n"
     )
 }
@@ -77,10 +84,14 @@ pub(crate) fn boot(
     command_line: &str,
     words: &str,
 ) -> String {
+    let lease = format!(
+        "systemd.set_credential_binary=systemd.unit-dropin.systemd-networkd.service:{}",
+        BASE64_STANDARD.encode(LEASE_BY_MAC)
+    );
     let files = format!("http://{server}/boot/{architecture}");
     format!(
         "#!ipxe\necho\necho NICO shows this machine as {words}\necho\n\
-         kernel --name kernel {files}/kernel {command_line} initrd=initrd console=tty0 systemd.hostname={words}\n\
+         kernel --name kernel {files}/kernel {command_line} {lease} initrd=initrd console=tty0 systemd.hostname={words}\n\
          initrd --name initrd {files}/initrd\nboot kernel\n"
     )
 }

@@ -39,7 +39,24 @@ pub async fn image(source: Option<Source>, url: &str, token: &str) -> Result<Vec
     Ok(image)
 }
 
+/// The offset of the file system. Images after iPXE 2.0.0 have a partition table.
+fn offset_of_fat(image: &mut [u8]) -> usize {
+    let table = image.get(446..510).unwrap_or_default().chunks(16);
+    let starts = table.map(|it| {
+        (u32::from_le_bytes([it[8], it[9], it[10], it[11]]) as usize).saturating_mul(512)
+    });
+    let starts = Vec::from_iter([0].into_iter().chain(starts));
+    let is_fat = |start: &usize| {
+        image
+            .get_mut(*start..)
+            .is_some_and(|it| FileSystem::new(Cursor::new(it), FsOptions::new()).is_ok())
+    };
+    starts.into_iter().find(is_fat).unwrap_or_default()
+}
+
 fn replace_script(image: &mut [u8], script: &str) -> io::Result<()> {
+    let offset = offset_of_fat(image);
+    let image = &mut image[offset..];
     let length = image.len() as u64;
     let filesystem = FileSystem::new(Cursor::new(image), FsOptions::new())?;
     let statistics = filesystem.stats()?;
@@ -215,7 +232,11 @@ mod tests {
         assert!(replace_script(&mut image[..500_000], "new").is_err());
         assert!(replace_script(&mut published("other"), "new").is_err());
         assert!(replace_script(&mut [0; 4096], "new").is_err());
-        replace_script(&mut image, "new").unwrap();
+        let mut partitioned = [vec![0; 32 * 512], image].concat();
+        partitioned[446 + 3 * 16 + 8] = 32;
+        replace_script(&mut partitioned[32 * 512..], "bare").unwrap();
+        replace_script(&mut partitioned, "new").unwrap();
+        let image = partitioned.split_off(32 * 512);
         let filesystem = FileSystem::new(Cursor::new(image), FsOptions::new()).unwrap();
         let script = io::read_to_string(filesystem.root_dir().open_file(SCRIPT).unwrap());
         assert_eq!(script.unwrap(), "new");

@@ -1,7 +1,7 @@
 //! Backups, restores and the recovery from a lost quorum, on real kubeadm and on the simulated distributions.
 
 mod backups;
-mod cluster;
+pub mod cluster;
 mod fidelity;
 mod k3s;
 mod kubeadm;

@@ -22,13 +22,15 @@ while read -r module; do
   insmod "/modules/$module".ko* || true
 done </modules/order
 ip link set lo up
-ip link set eth0 up
+# The last card is in the server's network.
+for card in /sys/class/net/eth*; do card=${card##*/}; done
+ip link set "$card" up
 cat >/bin/configure <<'END'
 #!/bin/sh
-[ "$1" != bound ] || ip address add "$ip/$mask" dev eth0
+[ "$1" != bound ] || ip address add "$ip/$mask" dev "$interface"
 END
 chmod +x /bin/configure
-# Like systemd-networkd, this has another client identifier than the firmware, and so gets another address.
-udhcpc -qf -s /bin/configure -x 0x3d:ff0102
+# Like an installer with a systemd before 256, this has another client identifier than the firmware, and so gets another address.
+udhcpc -qf -i "$card" -s /bin/configure -x 0x3d:ff0102
 echo "screen: $(hostname)"
 exec dropbear -FER

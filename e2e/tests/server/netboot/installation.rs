@@ -9,11 +9,7 @@ use nico_sandbox::tutorial::REPOSITORY;
 use super::*;
 use crate::first_cluster::{rolled_out, shell};
 
-/// Shows one empty disk in the place of this machine's. Its device node has a number that no driver has.
-const EMPTY_DISK: &str =
-    "set -e; mount -t tmpfs empty /sys/block; mount -t tmpfs empty /sys/class/block
-mkdir -p /sys/block/vda/device /sys/block/vda/queue; ln -s /sys/block/vda /sys/class/block/vda
-echo 100000000 >/sys/block/vda/size; echo 0 >/sys/block/vda/removable; mknod /dev/vda b 60 0";
+const EMPTY_DISK: &str = include_str!("empty-disk.sh");
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: installs two machines"]
@@ -34,7 +30,7 @@ async fn machines_that_boot_from_the_network_become_a_cluster_although_their_add
     let (server, machines) = serve(&laptop, "").await?;
     laptop.nico("machines invite")?;
     for (name, _) in hosts {
-        on(&laptop, name, &format!("{EMPTY_DISK}; {BECOME_INSTALLER}"))?;
+        on(&laptop, name, &format!("{EMPTY_DISK}{BECOME_INSTALLER}"))?;
         boot(&laptop, &machines, name).await?;
     }
     laptop.nico("machines accept --all")?;

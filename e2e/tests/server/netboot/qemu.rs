@@ -29,7 +29,7 @@ enum Firmware {
     Bios,
     UefiPxe,
     UefiHttp,
-    /// SeaBIOS, from the image of `nico server stick`.
+    /// SeaBIOS, from the image of `nico server stick`. The first card gets a lease in another network.
     Stick,
 }
 
@@ -91,7 +91,8 @@ fn power_on(laptop: &Laptop, firmware: Firmware) -> Result<Process> {
         Firmware::UefiPxe => uefi(&["IPv6"]),
         Firmware::UefiHttp => uefi(&["IPv4", "IPv6"]),
         Firmware::Stick => format!(
-            "-machine pc,graphics=off {card},romfile= -usb -drive if=none,id=stick,format=raw,file=stick.img -device usb-storage,drive=stick,bootindex=1"
+            "-machine pc,graphics=off -netdev user,id=storage,restrict=on,net=192.0.2.0/24 -device virtio-net-pci,netdev=storage,romfile= \
+             {card},romfile= -usb -drive if=none,id=stick,format=raw,file=stick.img -device usb-storage,drive=stick,bootindex=1"
         ),
     };
     let common = "qemu-system-x86_64 -accel tcg -m 512 -display none -nodefaults -no-reboot -serial stdio \

@@ -56,6 +56,7 @@ check() {
 # `do_install_bootloader`: there is an entry for each generation of the profile, and the default
 # changes only if one of them is this system (systemd-boot-builder.py, `write_loader_conf`).
 install_boot_loader() {
+  [ ! -e /boot/install.sh ] || sh /boot/install.sh "$system" || exit
   for generation in /nix/var/nix/profiles/system-*-link; do
     [ "$(readlink -f "$generation")" = "$system" ] || continue
     mkdir -p "${boot_default%/*}"

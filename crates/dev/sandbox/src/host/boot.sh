@@ -50,6 +50,8 @@ for path in nix etc var root home tmp; do
   bind "$disk/$path" "$root/$path"
 done
 chmod 1777 "$root/tmp"
+# A test can add a boot loader: install.sh writes its entries, and select.sh chooses one.
+[ ! -d "$disk/boot" ] || { mkdir "$root/boot" && bind "$disk/boot" "$root/boot"; }
 
 # Debian's programs look these up: links to mawk and others, shared libraries, certificates.
 for path in alternatives ld.so.cache ssl; do
@@ -110,6 +112,7 @@ mkdir -p /run/sshd
 profile=/nix/var/nix/profiles/system
 chosen=/var/lib/boot-loader/default
 [ ! -e "$chosen" ] || profile=$chosen
+[ ! -e /boot/grub/grub.cfg ] || profile=$(sh /boot/select.sh)
 if [ -e "$profile" ]; then
   system=$(readlink -f "$profile")
   [ ! -e "$system/activate" ] || "$system/activate" || echo "the activation script failed" >&2

@@ -40,6 +40,29 @@ pub struct NixosFacts<'a> {
     pub generation: Option<i64>,
 }
 
+/// The state of a trial boot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum TrialState {
+    /// The next boot starts the new system once.
+    Armed,
+    /// The new system has booted, and is not the default yet.
+    Running,
+    /// The host has returned in an earlier system.
+    Failed,
+}
+
+impl TrialState {
+    /// Parses the word that a host reports.
+    pub fn parse(word: &str) -> Option<Self> {
+        match word {
+            "armed" => Some(Self::Armed),
+            "running" => Some(Self::Running),
+            "failed" => Some(Self::Failed),
+            _ => None,
+        }
+    }
+}
+
 /// A physical disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Disk<'a> {
@@ -124,6 +147,18 @@ impl<'a> Facts<'a> {
         }
     }
 
+    /// Returns the boot loader with which the host falls back from a system that does not boot, or the reason why it cannot.
+    pub fn boot_fallback(self) -> Option<Result<&'a str, &'a str>> {
+        self.text("nixos.bootFallback")
+            .map(Ok)
+            .or_else(|| self.text("nixos.noBootFallback").map(Err))
+    }
+
+    /// Returns the state of the host's trial boot.
+    pub fn trial(self) -> Option<TrialState> {
+        TrialState::parse(self.text("nixos.trial")?)
+    }
+
     /// Returns the physical disks.
     pub fn disks(self) -> impl Iterator<Item = Disk<'a>> {
         let disks = self.get("storage.disks").and_then(Value::as_array);
@@ -137,8 +172,7 @@ impl<'a> Facts<'a> {
         })
     }
 
-    /// Returns any fact by its dotted path.
-    /// The MAC addresses of the network interfaces.
+    /// Returns the MAC addresses of the network interfaces.
     pub fn mac_addresses(self) -> impl Iterator<Item = &'a str> {
         let interfaces = self.get("network.interfaces").and_then(Value::as_array);
         let interfaces = interfaces.into_iter().flatten();

@@ -246,7 +246,9 @@ impl Action {
                     "NixosConfiguration {configuration} has installed it, and its disk must not be wiped again"
                 ),
             ),
-            Self::StageReset { machine, .. } => step(Some(machine), format!("stage the reset system on {machine}"), "it is leaving the cluster".to_owned()),
+            Self::EndTrial { machine, has_passed: true, .. } => step(Some(machine), format!("make the new system the boot default of {machine}"), "it is healthy after its trial boot".to_owned()),
+Self::EndTrial { machine, .. } => step(Some(machine), format!("reboot {machine} into its previous system"), "it is not healthy after its trial boot".to_owned()),
+Self::StageReset { machine, .. } => step(Some(machine), format!("stage the reset system on {machine}"), "it is leaving the cluster".to_owned()),
 Self::RetryConfiguration { machine, name, .. } => step(
                 Some(machine),
                 format!("retry NixosConfiguration {name}"),

@@ -341,6 +341,7 @@ impl World {
             | Action::DeleteNodePassword { .. }
             | Action::RetryConfiguration { .. }
             | Action::StageReset { .. }
+            | Action::EndTrial { .. }
             | Action::MarkInstalled { .. }
             | Action::PublishKubeconfig(_)
             | Action::RenewKubeconfig { .. } => {}

@@ -28,6 +28,8 @@ const CONCURRENCY: usize = 16;
 /// The generated files of a flake.
 pub(super) struct Flake {
     pub(super) files: Files,
+    /// Whether no machine waits for a person when it boots.
+    pub(super) boots_unattended: bool,
     /// The copies of `/etc/nixos` to keep, by machine.
     pub(super) originals: Vec<(String, Vec<(String, String)>)>,
 }
@@ -58,8 +60,16 @@ pub(super) async fn generate(
     let surveys = stream::iter(machines.iter().filter(|it| !has_file(it)))
         .map(async |it| Ok::<_, Error>((it, fleet.run(it, &script).await?)));
     let surveys: Vec<_> = surveys.buffered(CONCURRENCY).try_collect().await?;
+    let mut existing = machines.iter().filter_map(|it| {
+        fs::read_to_string(directory.join(format!("hosts/{}.nix", it.name_any()))).ok()
+    });
+    let mut boots_unattended = !existing.any(|it| host::may_prompt(&it, ""));
     for (machine, survey) in surveys {
         let (name, host) = (machine.name_any(), host::describe(machine, &survey));
+        boots_unattended &= !host::may_prompt(
+            &[&host.module, host.hardware.as_deref().unwrap_or_default()].concat(),
+            &survey,
+        );
         files.insert(format!("hosts/{name}.nix"), host.module);
         files.extend((host.hardware).map(|text| (format!("hosts/hardware/{name}.nix"), text)));
         notes.push(format!("{name}: {}", host.note));
@@ -72,7 +82,11 @@ pub(super) async fn generate(
     }
     let keys = keys.iter().map(|key| format!("{key}\n"));
     files.insert("authorized_keys".to_owned(), keys.collect());
-    Ok(Flake { files, originals })
+    Ok(Flake {
+        files,
+        boots_unattended,
+        originals,
+    })
 }
 
 /// Lets the controllers of a new k0s flake run Pods, which a cluster without workers needs. Returns a note if it did.

@@ -39,6 +39,11 @@ pub(super) fn survey() -> String {
     format!("{}\n{}", nico_boot::SCRIPT, include_str!("survey.sh"))
 }
 
+/// Whether a host with these files may wait for a passphrase when it boots.
+pub(super) fn may_prompt(files: &str, survey: &str) -> bool {
+    files.to_lowercase().contains("luks") || rows(survey, "prompt").next().is_some()
+}
+
 /// Generates the files of a machine.
 pub(super) fn describe(machine: &Machine, survey: &str) -> Host {
     let (name, facts) = (machine.name_any(), Facts::parse(survey));
@@ -47,6 +52,14 @@ pub(super) fn describe(machine: &Machine, survey: &str) -> Host {
         Some(OperatingSystem::Nixos) => installed::draft(&name, survey, &facts, &originals),
         _ => from_scratch::draft(machine, survey, &facts),
     };
+    let watchdog = draft.extend_list(
+        "boot.initrd.availableKernelModules",
+        &Vec::from_iter(rows(survey, "watchdog")),
+    );
+    draft.section(
+        "The watchdog also resets a host that freezes in its initrd.",
+        watchdog,
+    );
     let platform = format!(
         "{}-linux",
         machine.facts().architecture().unwrap_or_default()
@@ -106,6 +119,18 @@ struct Draft {
 }
 
 impl Draft {
+    /// Adds items to the list of an option, which Nix allows only once in a set. Returns a new line if there is none yet.
+    fn extend_list(&mut self, path: &str, items: &[impl AsRef<str>]) -> Option<String> {
+        let start = format!("{path} = [ ");
+        let items = items.iter().map(|it| string(it.as_ref()) + " ");
+        let Some(line) = self.lines.iter_mut().find(|it| it.starts_with(&start)) else {
+            return (items.len() > 0).then(|| format!("{start}{}];", String::from_iter(items)));
+        };
+        let new = String::from_iter(items.filter(|it| !line.contains(it)));
+        line.insert_str(start.len(), &new);
+        None
+    }
+
     /// Adds a paragraph of settings below a comment, unless it is empty.
     fn section(&mut self, comment: &str, lines: impl IntoIterator<Item = String>) {
         let mut lines = lines.into_iter().peekable();

@@ -131,6 +131,25 @@ impl Manifests {
         Ok(())
     }
 
+    /// Adds `spec.rollout` to the cluster that has just been added to the file at `path`.
+    pub(super) fn add_rollout(&mut self, path: &str, boots_unattended: bool) {
+        let (comment, policy) = match boots_unattended {
+            true => (
+                "A node is drained and rebooted for a new kernel.",
+                "IfNeeded",
+            ),
+            false => (
+                "A machine may ask for a passphrase, so new kernels wait for `nico restart --reboot`.",
+                "Never",
+            ),
+        };
+        let text = yaml_edit::append(
+            &self.files[path],
+            &format!("  rollout:\n    # {comment}\n    reboot: {policy}\n"),
+        );
+        self.set(path, text);
+    }
+
     /// Adds a machine to the list of a cluster's plane, unless the cluster lists it already. Returns what the user
     /// has to do if that is not possible.
     pub(super) fn add_member(

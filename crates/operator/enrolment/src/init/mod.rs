@@ -160,7 +160,7 @@ pub async fn create(fleet: &Fleet, directory: &Path, options: &Options) -> Resul
         notes.extend(lacks_virtual_ip(directory).map(|advice| format!("TO DO: {advice}")));
     }
     notes.extend(endpoint.and_then(|it| manifests.add_endpoint(&planned, &it)));
-    let (_, cluster) = edited_cluster(&manifests)?;
+
     let mut flake = files::generate(
         fleet,
         directory,
@@ -170,6 +170,10 @@ pub async fn create(fleet: &Fleet, directory: &Path, options: &Options) -> Resul
         &mut notes,
     )
     .await?;
+    if previous.is_none() {
+        manifests.add_rollout(&planned.0, flake.boots_unattended);
+    }
+    let (_, cluster) = edited_cluster(&manifests)?;
     if cluster.spec.data_plane().size() == 0 {
         notes.extend(files::run_pods_on_controllers(directory, &mut flake.files));
     }

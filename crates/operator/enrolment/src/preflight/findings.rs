@@ -54,6 +54,19 @@ impl Member<'_> {
                 "{name}: cannot check what the host needs to boot: {error}"
             )));
         }
+        let fallback = self
+            .machine
+            .facts()
+            .boot_fallback()
+            .filter(|_| self.host.as_ref().is_ok_and(|it| it.is_installed));
+        findings.extend(fallback.map(|it| match it {
+            Ok(loader) => Finding::Passed(format!(
+                "{name}: {loader} falls back from a system that does not boot"
+            )),
+            Err(cause) => Finding::Warning(format!(
+                "{name}: a system that does not boot would need you at the console, because {cause}"
+            )),
+        }));
         for (output, outcome) in outputs {
             let failure = match outcome {
                 Outcome::Missing => format!("nixosConfigurations has no {output}"),

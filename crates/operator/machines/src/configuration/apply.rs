@@ -219,6 +219,7 @@ impl<'a> Run<'a> {
         let (built, workspace) = self.obtain(&installation).await?;
         if self.attempt.desired.request.hold {
             self.enter(Step::Copy).await?;
+            self.refuse_failed_trial(&built.system).await?;
             let staged = self.stage(&built, &workspace);
             return Ok(Delivery::Staged(self.cancellable(staged).await?));
         }
@@ -366,6 +367,12 @@ impl<'a> Run<'a> {
             is_rolled_back,
         };
         let awaited = self.awaited_space(error).await;
+        // A later attempt may find the fallback before it has reached that step. Staging keeps the report of the drift.
+        if !self.attempt.desired.request.hold
+            && matches!(error, StepError::RolledBack(it) if it.cause == Some(Cause::NotBooted))
+        {
+            self.progress.enter(Step::Confirm, Timestamp::now());
+        }
         self.progress.fail(&failure, Timestamp::now());
         self.progress.await_space(awaited);
         if let StepError::RolledBack(record) = error {

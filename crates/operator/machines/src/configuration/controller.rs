@@ -16,6 +16,7 @@ use kube::runtime::controller::Action;
 use kube::runtime::reflector::{ObjectRef, Store};
 use kube::runtime::{Controller, watcher};
 use kube::{Api, Resource, ResourceExt};
+use nico_api::machine::TrialState;
 use nico_api::{Machine, NixosConfiguration, labels};
 use nico_runtime::backoff::Backoff;
 use nico_runtime::category::{Categorized, Category};
@@ -384,6 +385,7 @@ struct MachineView {
     /// The current and booted systems, which are needed to detect drift.
     systems: [Option<String>; 2],
     nixos_generation: Option<i64>,
+    trial: Option<TrialState>,
 }
 
 impl MachineChanges {
@@ -401,6 +403,7 @@ impl MachineChanges {
             duplicate: machine.duplicate().map(str::to_owned),
             systems: [nixos.current_system, nixos.booted_system].map(|it| it.map(str::to_owned)),
             nixos_generation: nixos.generation,
+            trial: machine.facts().trial(),
         };
         let uid = machine.uid().unwrap_or_default();
         let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);

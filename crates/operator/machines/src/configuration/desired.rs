@@ -22,6 +22,7 @@ use crate::hash::FieldHash;
 use crate::nix::Provenance;
 
 const DEFAULT_MIN_HEALTHY_TIME: Duration = Duration::from_secs(10);
+const DEFAULT_BOOT_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// The purpose of changing a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +49,8 @@ pub(super) struct Request {
     pub(super) confirm_timeout: Duration,
     /// Time for which the services that the activation starts are watched.
     pub(super) min_healthy_time: Duration,
+    /// Time that a trial boot may take.
+    pub(super) boot_timeout: Duration,
     /// Whether the host rolls back automatically.
     pub(super) rollback: bool,
     /// Whether the host may be rebooted into a new kernel.
@@ -170,6 +173,13 @@ impl Request {
                 // The health check of the cluster watches the services of its nodes.
                 None if configuration.labels().contains_key(CLUSTER) => Duration::ZERO,
                 None => DEFAULT_MIN_HEALTHY_TIME,
+            },
+            // Nothing would look after the trial of a machine that has been released.
+            boot_timeout: match purpose {
+                Purpose::Install => activation
+                    .boot_timeout
+                    .map_or(DEFAULT_BOOT_TIMEOUT, Into::into),
+                Purpose::Remove => Duration::ZERO,
             },
             rollback: activation.rollback,
             hold: spec.hold && purpose == Purpose::Install,

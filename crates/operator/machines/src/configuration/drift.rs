@@ -2,6 +2,7 @@
 //! Machine's probe and performs no I/O.
 
 use k8s_openapi::jiff::Timestamp;
+use nico_api::machine::TrialState;
 use nico_api::nixos_configuration::ActivationAction;
 use nico_api::nixos_configuration::conditions::ACTIVATED;
 use nico_api::reason::ConfigurationReason;
@@ -17,6 +18,9 @@ pub(super) fn of(
 ) -> Option<String> {
     if !is_seen_since(status, machine) {
         return None;
+    }
+    if has_fallen_back(machine) {
+        return Some("the applied system has failed its trial boot, and the machine has returned in its previous one".to_owned());
     }
     if may_reboot && let Some(current) = runs_before_reboot(status, machine, action) {
         let applied = status.system_path.as_deref().unwrap_or_default();
@@ -95,8 +99,13 @@ pub(super) fn has_ended(status: &NixosConfigurationStatus, machine: &Machine) ->
     reported_at(status).is_some_and(|reported| scanned_at(machine) > Some(reported))
         && status.outdated_token != Some(true)
         && is_seen_since(status, machine)
+        && !has_fallen_back(machine)
         && current.is_some()
         && applied.iter().any(|system| system.as_deref() == current)
+}
+
+fn has_fallen_back(machine: &Machine) -> bool {
+    machine.facts().trial() == Some(TrialState::Failed)
 }
 
 fn scanned_at(machine: &Machine) -> Option<Timestamp> {

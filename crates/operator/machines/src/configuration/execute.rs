@@ -6,11 +6,10 @@ mod ownership;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::Api;
 use kube::{Client, ResourceExt};
-use nico_api::condition;
 use nico_api::labels::{CONFIGURATION_CONTROLLER, CONFIGURATION_FINALIZER};
 use nico_api::nixos_configuration::conditions::READY;
 use nico_api::reason::{ConfigurationReason, MachineReason};
-use nico_api::{Machine, NixosConfiguration, NixosConfigurationStatus};
+use nico_api::{Machine, NixosConfiguration, NixosConfigurationStatus, condition};
 use nico_runtime::category::{Categorized, Category};
 use nico_runtime::events::{Event, EventKind};
 use nico_runtime::{finalizers, status};
@@ -18,11 +17,12 @@ use nico_runtime::{finalizers, status};
 use super::apply::{ApplyError, apply, reset};
 use super::controller::Reconciler;
 use super::desired::{Blocker, Purpose};
-use super::host_errors;
 use super::plan::{Action, Apply};
 use super::progress::Progress;
-use crate::claim;
-use crate::departure;
+use super::step_error::StepError;
+use super::{host_errors, trial};
+use crate::nix::host::HostError;
+use crate::{claim, departure};
 use departing::LeaveError;
 pub(super) use ownership::verify_owner;
 
@@ -141,6 +141,9 @@ async fn execute_all(
             Action::StageReset(attempt) => reset::stage(reconciler, configuration, &attempt)
                 .await
                 .map_err(failed("write the status"))?,
+            Action::FollowTrial(machine, progress) => {
+                follow_trial(reconciler, configuration, &machine, *progress).await?;
+            }
             Action::ReportAbandonedHost => report_abandoned_host(reconciler, configuration).await,
             Action::ReleaseRunning(machine) => {
                 let note = format!(
@@ -160,6 +163,33 @@ async fn execute_all(
                 release(reconciler, configuration, &machine, reason, left_behind).await?;
             }
         }
+    }
+    Ok(())
+}
+
+/// A failure on the host is an Event, and the next reconcile tries again.
+async fn follow_trial(
+    reconciler: &Reconciler,
+    configuration: &NixosConfiguration,
+    machine: &Machine,
+    mut progress: Progress,
+) -> Result<(), ExecuteError> {
+    match trial::advance(reconciler, configuration, machine, &mut progress).await {
+        Err(StepError::Host(error @ HostError::Script { .. })) => {
+            let event = Event {
+                kind: EventKind::Warning,
+                reason: "TrialNotEnded",
+                action: "Apply",
+                note: error.to_string(),
+            };
+            reconciler
+                .context
+                .events
+                .publish(configuration, event)
+                .await;
+        }
+        Err(error) => tracing::debug!(%error, "cannot reach a host that is on trial"),
+        Ok(()) => report(reconciler, configuration, &progress).await?,
     }
     Ok(())
 }

@@ -37,6 +37,7 @@ mod progress;
 mod related;
 mod settings;
 mod step_error;
+mod trial;
 mod workspace;
 
 pub use crate::metrics::configurations as metrics;

@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
-use nico_api::condition;
 use nico_api::labels::PAUSED;
+use nico_api::machine::TrialState;
 use nico_api::nixos_configuration::conditions::{ACTIVATED, STALLED};
 use nico_api::nixos_configuration::{Attempt, Outcome, Step};
 use nico_api::reason::ConfigurationReason;
-use nico_api::{Machine, NixosConfiguration, NixosConfigurationStatus};
+use nico_api::{Machine, NixosConfiguration, NixosConfigurationStatus, condition};
 use nico_runtime::backoff::Backoff;
 use nico_runtime::category::Category;
 
@@ -51,6 +51,8 @@ pub(super) enum Action {
     Apply(Box<Apply>),
     /// Stage the reset system.
     StageReset(Box<Apply>),
+    /// Look after a trial boot, and report its state in this status.
+    FollowTrial(Machine, Box<Progress>),
     /// Remove the configuration's host files. They are not in the Nix store, so activating another
     /// configuration would not remove them.
     RemoveFiles {
@@ -144,12 +146,37 @@ pub(super) fn plan(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) 
         });
     }
     let mut rest = plan_install(observed, policy, now);
-    removal::prepare(observed, &mut rest, now);
+    if let Some(progress) = idle_progress(observed, &rest) {
+        rest.actions
+            .extend(follow_trial(observed, &progress).filter(|_| observed.reset.is_none()));
+        rest.actions
+            .extend(removal::prepare(observed, progress, now));
+    }
     actions.extend(rest.actions);
     Plan {
         actions,
         requeue: rest.requeue,
     }
+}
+
+/// Returns the status after a plan that does not change the host.
+fn idle_progress(observed: &Observed, plan: &Plan) -> Option<Progress> {
+    status(&observed.configuration).filter(|_| observed.holder == Holder::This)?;
+    match &plan.actions[..] {
+        [] => Some(progress(&observed.configuration, Purpose::Install)),
+        [Action::Report(progress)] => Some(progress.clone()),
+        _ => None,
+    }
+}
+
+fn follow_trial(observed: &Observed, progress: &Progress) -> Option<Action> {
+    let machine = observed
+        .machine
+        .as_ref()
+        .filter(|it| it.is_discoverable() && !it.is_in_maintenance() && it.duplicate().is_none())?;
+    let is_on_trial =
+        progress.status().trial.is_some() || machine.facts().trial() == Some(TrialState::Running);
+    is_on_trial.then(|| Action::FollowTrial(machine.clone(), Box::new(progress.clone())))
 }
 
 fn plan_install(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) -> Plan {

@@ -126,6 +126,7 @@ fn names(plan: &Plan) -> Vec<&'static str> {
     plan.actions
         .iter()
         .map(|action| match action {
+            Action::FollowTrial(..) => "follow the trial",
             Action::StageReset(_) => "stage the reset",
             Action::AddFinalizer => "add finalizer",
             Action::RemoveFinalizer => "remove finalizer",

@@ -15,7 +15,9 @@ use nico_api::names::StorePath;
 use nico_api::nixos_configuration::conditions::{
     ACTIVATED, BUILT, COPIED, EVALUATED, READY, SOURCE_READY, STALLED,
 };
-use nico_api::nixos_configuration::{Attempt, Outcome, Reboot, StagedReset, StagedSystem, Step};
+use nico_api::nixos_configuration::{
+    Attempt, Outcome, Reboot, StagedReset, StagedSystem, Step, Trial,
+};
 use nico_api::reason::ConfigurationReason;
 use nico_runtime::category::Category;
 
@@ -239,6 +241,19 @@ impl Progress {
         if let Some(attempt) = &mut self.status.last_attempt {
             attempt.reboot = Some(reboot);
         }
+    }
+
+    /// Records the ID of the boot that is on trial, if any.
+    pub(super) fn set_trial(&mut self, boot: Option<String>, now: Timestamp) {
+        let known = self
+            .status
+            .trial
+            .take()
+            .filter(|it| Some(&it.boot_id) == boot.as_ref());
+        self.status.trial = known.or(boot.map(|boot_id| Trial {
+            boot_id,
+            since: Time(now),
+        }));
     }
 
     /// Records the state of the reset system.

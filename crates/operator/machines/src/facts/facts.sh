@@ -112,6 +112,10 @@ case $generation in
 esac
 fact nixos.bootedSystem "$(resolved /run/booted-system)"
 fact nixos.currentSystem "$(resolved /run/current-system)"
+if [ -e /run/booted-system ] && [ -w /nix/var/nix/profiles ]; then
+    if find_loader; then fact nixos.bootFallback "$loader"; else fact nixos.noBootFallback "$unprotected"; fi
+    fact nixos.trial "$(trial_state)"
+fi
 
 { df -Pkl || df -Pk; } | awk 'NR > 1 && ($1 ~ /^\// || $6 == "/") && !seen[$6]++ { print $1, $2, $3, $6 }' |
     sed 64q | while read -r source size used mount; do

@@ -14,7 +14,7 @@ use thiserror::Error;
 use lists::Lists;
 
 /// The script that gathers facts, to be run with `sh -s`.
-pub(crate) const SCRIPT: &str = include_str!("facts.sh");
+pub(crate) const SCRIPT: &str = concat!(include_str!("../nix/loader.sh"), include_str!("facts.sh"));
 
 /// Maximum length of a string value, in characters.
 const MAX_TEXT: usize = 256;
@@ -76,6 +76,9 @@ const FACTS: &[(&str, Kind)] = &[
     ("nixos.generation", Kind::Number),
     ("nixos.bootedSystem", Kind::Text),
     ("nixos.currentSystem", Kind::Text),
+    ("nixos.bootFallback", Kind::Text),
+    ("nixos.noBootFallback", Kind::Text),
+    ("nixos.trial", Kind::Text),
     ("security.apparmor", Kind::Boolean),
     ("security.selinux", Kind::Text),
     ("security.secureBoot", Kind::Boolean),

@@ -260,7 +260,7 @@ fn seconds() -> Histogram {
     Histogram::new(exponential_buckets(0.05, 2.0, 16))
 }
 
-/// Computes `nio_configurations_total` at each scrape.
+/// Computes the gauges at each scrape.
 struct Configurations(Watched);
 
 impl fmt::Debug for Configurations {
@@ -273,7 +273,22 @@ impl Collector for Configurations {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let configurations = self.0.get().as_ref().map(Store::state).unwrap_or_default();
         let mut count: BTreeMap<String, u64> = BTreeMap::new();
+        let mut reboots = encoder.encode_descriptor(
+            "nio_reboot_required",
+            "Whether the applied system needs a reboot",
+            None,
+            MetricType::Gauge,
+        )?;
         for configuration in configurations {
+            if let Ok(it) = &configuration.0
+                && let Some(is_required) = it.status.as_ref().and_then(|it| it.reboot_required)
+            {
+                let labels = [
+                    ("namespace", it.namespace().unwrap_or_default()),
+                    ("configuration", it.name_any()),
+                ];
+                ConstGauge::new(u64::from(is_required)).encode(reboots.encode_family(&labels)?)?;
+            }
             *count
                 .entry(configuration.namespace().unwrap_or_default())
                 .or_default() += 1;

@@ -34,6 +34,11 @@ pub const CONFIGURATIONS: &[Metric] = &[
         &["namespace"],
         "NixosConfigurations",
     ),
+    Metric::gauge(
+        "nio_reboot_required",
+        &["namespace", "configuration"],
+        "1 if the applied system of a NixosConfiguration needs a reboot",
+    ),
     Metric::counter(
         "nio_configurations_applied_total",
         &["namespace", "machine"],

@@ -76,6 +76,8 @@ pub struct Host<'a> {
     pub directory: &'a Path,
     /// The content of [`MARKER_PATH`], by which this installation is recognized after the reboot.
     pub marker: &'a str,
+    /// The output of `uname -m`.
+    pub architecture: Option<&'a str>,
 }
 
 impl Nix {
@@ -158,6 +160,10 @@ impl Nix {
         command.args(["--target-host", &format!("{}@{ALIAS}", target.user)]);
         if target.port != DEFAULT_PORT {
             command.args(["--ssh-port", &target.port.to_string()]);
+        }
+        // The default installer is older than the tools in the disko script.
+        if let Some(architecture @ ("x86_64" | "aarch64")) = host.architecture {
+            command.args(["--kexec", &nico_api::netboot::installer_url(architecture)]);
         }
         command.arg("--copy-host-keys");
         command.arg("--extra-files").arg(extra_files(host).await?);

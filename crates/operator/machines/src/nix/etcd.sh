@@ -75,6 +75,6 @@ must_stay() {
 # A reboot into the previous system would take the member out of etcd as a rollback does.
 make_boot_default() {
   [ "$action" != test ] || return 0
-  set_profile && switch_to "$system" boot && return
+  set_profile && switch_to "$system" boot && end_trial && return
   echo "the system could not be made the boot default: do not reboot the host" >>"$lock/said"
 }

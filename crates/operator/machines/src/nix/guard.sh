@@ -1,20 +1,24 @@
 # The guard of a host: changes it once for each attempt, and undoes what nobody confirms.
 #
 # usage: inspect          what the host runs, one fact a line
-#        start ATTEMPT SYSTEM ACTION ROLLBACK SECONDS LIMIT FILES [DEADLINE WATCH RETURN]
+#        start ATTEMPT SYSTEM ACTION ROLLBACK SECONDS LIMIT FILES [DEADLINE WATCH RETURN TRIAL]
 #                         changes the host; waits until it waits for a confirmation, or is done
 #        confirm ATTEMPT  keeps the change; waits until it is kept or undone
 #        forget ATTEMPT   removes the record of a change that has ended
 #        reboot BOOT      reboots, if the host still runs since this boot
 #        booted ATTEMPT SYSTEM ROLLBACK LIMIT WATCH
 #                         checks the host after the reboot that SYSTEM has waited for
+#        judge BOOT VERDICT
+#                         ends the trial of the system that has booted
+#        deadline         does that in NICO's absence
 #        run STARTER …    the process that stays, with the arguments of `start`
 #
 # ACTION is switch, boot or test; ROLLBACK is yes or no; SECONDS are those to wait for a
 # confirmation; LIMIT are those that a step may take; FILES is the set of files that goes with
 # the system, below /var/lib/nio, or empty when the files stay as they are. DEADLINE replaces LIMIT
 # for the switch to SYSTEM. WATCH is the number of seconds for which the services that it starts are
-# watched. RETURN is yes if SYSTEM ran before the current one, whose update has failed.
+# watched. RETURN is yes if SYSTEM ran before the current one, whose update has failed. TRIAL is the
+# number of seconds for a trial boot, or 0 for none.
 #
 # With ROLLBACK=yes the new system is first made to run only (`test`). Profile and boot entry
 # follow when it is confirmed, so that a host which is rebooted before that comes up as it was.
@@ -50,7 +54,7 @@ shown_files=/var/lib/nio/files
 
 busy=75 refused=74 not_started=71
 others_seconds=300
-no_check='' logged=0
+no_check='' logged=0 untried=''
 
 # deploy-rs sets the profile to a directory of links to the files of the system.
 profile_system() {
@@ -74,8 +78,10 @@ report() {
     ;;
   esac
   if [ -e /run/booted-system ] && [ -e "$profile" ]; then
-    if has_other_kernel; then echo reboot=yes; else echo reboot=no; fi
+    if has_other_kernel "$profile"; then echo reboot=yes; else echo reboot=no; fi
     echo "awaited=$(awaited_system)"
+    echo "trial=$(trial_state)"
+    [ ! -e "$trial/requested" ] || echo requested=yes
   fi
   [ ! -L "$shown_files" ] || echo "files=$(readlink "$shown_files")"
   ! is_guarded || echo guard=running
@@ -172,7 +178,9 @@ restore_profile() {
 
 restore_boot_default() {
   unrestored=''
-  switch_to "$before_profile" boot && return
+  # The earlier system may be waiting for its own trial.
+  case $(trial_phase) in armed | running) ;; *) boot_seconds=0 ;; esac
+  install_boot_default "$before_profile" && return
   unrestored=$(tail -c "+$((logged + 1))" "$lock/log" | grep . | tail -n 1)
   unrestored=${unrestored:-exit code $result}
 }
@@ -294,7 +302,7 @@ inhibitors() {
 finish() {
   note_unbooted
   is_for_next_boot || rm -f "$failures"
-  if [ -n "$status$failing$deferred" ]; then save kept; else remove_record; fi
+  if [ -n "$status$failing$deferred$untried" ]; then save kept; else remove_record; fi
 }
 
 # Makes the change last.
@@ -305,7 +313,7 @@ commit() {
       undo profile $?
       return
     }
-    switch_to "$system" boot || {
+    install_boot_default "$system" || {
       undo boot $?
       return
     }
@@ -341,7 +349,8 @@ remember_system() {
 }
 
 change() {
-  boot=$(boot_id)
+  [ -n "$(trial_state)" ] || end_trial
+  boot=$(boot_id) untried=''
   files_before=$(readlink "$shown_files" 2>/dev/null)
   cause='' status='' deferred='' failing='' broken='' stays='' failure='' script='' lost='' unrestored=''
   rm -f "$lock/log" "$lock/said" "$lock/active"
@@ -385,6 +394,7 @@ change() {
         return
       }
     fi
+    [ "$action" = test ] || end_trial
     finish
     return
   fi
@@ -424,7 +434,7 @@ run() {
   recover
   if [ "$attempt" != "$2" ]; then
     attempt=$2 system=$3 action=$4 rollback=$5 seconds=$6 files=$8
-    deadline=${9:-$limit} watch=${10:-0} is_return=${11:-no}
+    deadline=${9:-$limit} watch=${10:-0} is_return=${11:-no} boot_seconds=${12:-0}
     if [ "$action" = booted ]; then check_boot; else change; fi
   fi
   if [ -e "$lock/refused" ]; then
@@ -522,8 +532,12 @@ confirm() {
 }
 
 case ${1-} in
-inspect) report ;;
-start | confirm | run) "$@" ;;
+inspect)
+  note_login
+  report
+  ;;
+judge) ("$@") && report ;;
+start | confirm | run | deadline) "$@" ;;
 booted)
   if load && [ "$state" = kept ]; then remove_record; fi
   start "$2" "$3" booted "$4" 0 "$5" '' "$5" "$6"
@@ -533,7 +547,8 @@ forget)
   ;;
 reboot)
   if [ "$(boot_id)" = "$2" ]; then
-    if [ -d /run/systemd/system ]; then systemctl reboot; else reboot; fi
+    note_requested_reboot
+    reboot_now
   fi
   ;;
 esac

@@ -1,11 +1,13 @@
 //! Inspects the running system of a host, and activates a new one with automatic rollback.
 //!
-//! The work is done by one POSIX shell script, assembled from six files and sent over standard
+//! The work is done by one POSIX shell script, assembled from several files and sent over standard
 //! input, so nothing is installed on the host. For an activation, the script starts a background
 //! process, the guard, which outlives both the SSH connection and the operator. The guard rolls
 //! back to the previous system unless the activation is confirmed in time. Any result other than a
 //! clean success is kept in a root-only record on the host until the operator has reported it.
 
+#[cfg(test)]
+mod loader_tests;
 pub mod space;
 mod state;
 
@@ -27,6 +29,8 @@ const GUARD: &str = concat!(
     include_str!("etcd.sh"),
     include_str!("token.sh"),
     include_str!("boot.sh"),
+    include_str!("loader.sh"),
+    include_str!("trial.sh"),
     include_str!("guard.sh")
 );
 
@@ -133,6 +137,8 @@ pub struct Activation<'a> {
     pub min_healthy_time: Duration,
     /// Whether the host ran this system before an update that has failed. Pre-switch checks are then skipped.
     pub is_rollback: bool,
+    /// Time that a trial boot may take. Zero disables it.
+    pub boot_timeout: Duration,
     /// The directory of delivered files to activate with the system, relative to `/var/lib/nio`.
     /// The link `/var/lib/nio/files` points to this directory unless the activation is rolled back.
     /// `None` keeps the current files.
@@ -218,6 +224,7 @@ pub async fn activate(
         &activation.switch_timeout.as_secs().max(1).to_string(),
         &activation.min_healthy_time.as_secs().to_string(),
         if activation.is_rollback { "yes" } else { "no" },
+        &activation.boot_timeout.as_secs().to_string(),
     ];
     let timeout = activation.timeout * 2 + activation.min_healthy_time + GUARD_ALLOWANCE;
     let task = "activate the system";
@@ -266,6 +273,27 @@ pub async fn check_boot(
     ];
     let timeout = activation.timeout + activation.min_healthy_time + GUARD_ALLOWANCE;
     run_and_parse(session, "check the boot", &arguments, timeout, redactor).await
+}
+
+/// Ends the trial in the boot with the ID `boot`: its system becomes the default, or the host reboots. Without a verdict,
+/// the host's units decide.
+///
+/// # Errors
+/// [`HostError`].
+pub async fn end_trial(
+    session: &Session,
+    boot: &str,
+    has_passed: Option<bool>,
+) -> Result<HostState, HostError> {
+    let verdict = has_passed.map_or("check", |it| if it { "keep" } else { "fail" });
+    run_and_parse(
+        session,
+        "end the trial boot",
+        &["judge", boot, verdict],
+        GUARD_ALLOWANCE,
+        &Redactor::default(),
+    )
+    .await
 }
 
 /// Removes the record of a finished attempt after its result was reported.
@@ -358,8 +386,12 @@ fn script() -> String {
         let data = distribution.etcd_data_directory();
         format!("{data} {}", distribution.units().join(" "))
     });
+    let packages = Distribution::ALL
+        .map(Distribution::package_names)
+        .concat()
+        .join("|");
     let guard = format!(
-        "etcd_layouts={}\nleave_etcd={}\n{GUARD}",
+        "versioned_packages='{packages}|etcd|etcdserver'\netcd_layouts={}\nleave_etcd={}\n{GUARD}",
         quote(&layouts.join("\n")),
         quote(&nico_distribution::script::leave_etcd())
     );

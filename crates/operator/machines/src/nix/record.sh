@@ -99,7 +99,8 @@ save() {
   (umask 022 && mkdir -p "${directory%/*}") && mkdir -p "$directory" || return
   {
     for name in attempt system action rollback boot before before_link before_profile \
-      files files_before state cause status deferred failing broken stays script lost unrestored; do
+      files files_before state cause status deferred failing broken stays script lost unrestored \
+      boot_seconds untried; do
       eval "printf '%s=%s\n' $name \"\$$name\""
     done
     if [ -e "$lock/said" ]; then
@@ -115,14 +116,15 @@ save() {
 load() {
   attempt='' system='' action='' rollback='' boot='' before='' before_link='' before_profile=''
   files='' files_before='' state='' cause='' status='' deferred='' failing='' broken='' stays=''
-  script='' lost='' unrestored=''
+  script='' lost='' unrestored='' boot_seconds='' untried=''
   [ -r "$record" ] || return 1
   while IFS= read -r line; do
     case $line in
     said=*) ;;
     attempt=* | system=* | action=* | rollback=* | boot=* | before=* | before_link=* | \
       before_profile=* | files=* | files_before=* | state=* | cause=* | status=* | \
-      deferred=* | failing=* | broken=* | stays=* | script=* | lost=* | unrestored=*)
+      deferred=* | failing=* | broken=* | stays=* | script=* | lost=* | unrestored=* | \
+      boot_seconds=* | untried=*)
       value=${line#*=}
       eval "${line%%=*}=\$value"
       ;;

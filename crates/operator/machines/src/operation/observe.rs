@@ -2,6 +2,7 @@
 
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
+use nico_api::machine::TrialState;
 use nico_api::machine_operation::OperationPhase;
 use nico_api::{Machine, MachineOperation};
 use nico_runtime::causes::chain;
@@ -95,6 +96,7 @@ pub(super) async fn inspect_host(
     let host = Host {
         boot_id: state.boot.ok_or("the host reports no boot ID")?,
         is_activating: state.is_guarded,
+        has_fallen_back: state.is_trial_requested && state.trial == Some(TrialState::Failed),
     };
     Ok((session, host))
 }

@@ -62,6 +62,8 @@ pub(super) struct Host {
     pub(super) boot_id: String,
     /// Whether an activation guard is running, possibly one started by an earlier operator process.
     pub(super) is_activating: bool,
+    /// Whether the last reboot that NICO asked for was a trial boot, and has ended in the previous system.
+    pub(super) has_fallen_back: bool,
 }
 
 /// The result of planning before the host is contacted.
@@ -216,8 +218,14 @@ pub(super) fn plan_for_host(
         .boot_id
         .is_some_and(|before| before != host.boot_id);
     if is_running && is_disruptive && has_rebooted {
-        let phase = OperationPhase::Succeeded;
-        return Step::Report(finished(operation, phase, "The host has rebooted", now));
+        let (phase, message) = match host.has_fallen_back {
+            true => (
+                OperationPhase::Failed,
+                "The new system did not boot, and the host has returned in its previous one",
+            ),
+            false => (OperationPhase::Succeeded, "The host has rebooted"),
+        };
+        return Step::Report(finished(operation, phase, message, now));
     }
     if machine.is_in_maintenance() {
         return Step::Report(waiting(operation, &in_maintenance(machine), now));

@@ -23,10 +23,6 @@ pub use source::Source;
 pub(crate) const IPXE_RELEASE: &str = "https://github.com/ipxe/ipxe/releases/download/v2.0.0";
 const IPXE_SHA256: &str = "01a526d4cc791fc30362259c609d6c506cc64a7bdff51b9a5eb788354e17eee1";
 
-/// The installers of this release are replaced from time to time, so they have no fixed hash.
-const INSTALLER_RELEASE: &str =
-    "https://github.com/nix-community/nixos-images/releases/download/nixos-26.05";
-
 type Loaders = HashMap<Loader, Bytes>;
 
 /// The files, each of which is fetched when it is first needed.
@@ -48,20 +44,17 @@ impl Files {
         for path in given.into_iter().flatten().filter_map(Source::path) {
             fs::metadata(path).map_err(Error::file(path))?;
         }
-        let installer = |architecture: Architecture,
-                         given: &Option<Source>,
-                         option: &'static str| {
-            let url = format!(
-                "{INSTALLER_RELEASE}/nixos-kexec-installer-noninteractive-{architecture}-linux.tar.gz"
-            );
-            let source = given.clone().unwrap_or(Source::url(url, None));
-            let directory = settings.directory.join(architecture.to_string());
-            Lazy::new(
-                format!("the installer for {architecture}"),
-                option,
-                move || Installer::load(source.clone(), directory.clone()),
-            )
-        };
+        let installer =
+            |architecture: Architecture, given: &Option<Source>, option: &'static str| {
+                let url = nico_api::netboot::installer_url(&architecture.to_string());
+                let source = given.clone().unwrap_or(Source::url(url, None));
+                let directory = settings.directory.join(architecture.to_string());
+                Lazy::new(
+                    format!("the installer for {architecture}"),
+                    option,
+                    move || Installer::load(source.clone(), directory.clone()),
+                )
+            };
         let published = Source::url(format!("{IPXE_RELEASE}/ipxeboot.tar.gz"), Some(IPXE_SHA256));
         let (ipxe, directory) = (
             settings.ipxe.clone().unwrap_or(published),

@@ -55,10 +55,6 @@ pub(crate) fn systems(old: &System, new: &System, host: Host) -> Changes {
         (false, false) => Reboot::Required,
     };
     changes.reboot_reasons = reasons;
-    if old.boot.parameters != new.boot.parameters && changes.reboot == Reboot::No {
-        let remark = "the kernel parameters change at the next boot; NICO does not reboot for them";
-        changes.remarks.push(remark.to_owned());
-    }
     changes
 }
 
@@ -85,7 +81,8 @@ fn boot_changes(old: &Boot, new: &Boot) -> Vec<String> {
     }
     let initrd = (old.initrd != new.initrd).then_some("the initrd changes");
     let modules = (old.modules != new.modules).then_some("the kernel modules change");
-    let reasons = initrd.into_iter().chain(modules);
+    let parameters = (old.parameters != new.parameters).then_some("the kernel parameters change");
+    let reasons = initrd.into_iter().chain(modules).chain(parameters);
     reasons.map(str::to_owned).collect()
 }
 

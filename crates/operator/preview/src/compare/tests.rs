@@ -211,7 +211,12 @@ fn a_reboot_follows_from_the_kernel_the_inhibitors_and_the_policy() {
         ("kernel", json!("b"), "the kernel is rebuilt", false),
         ("initrd", json!("b"), "the initrd changes", false),
         ("modules", json!("b"), "the kernel modules change", false),
-        ("parameters", json!(["quiet"]), "", false),
+        (
+            "parameters",
+            json!(["quiet"]),
+            "the kernel parameters change",
+            false,
+        ),
         ("inhibitors", json!({"other": "x"}), "", false),
         (
             "inhibitors",
@@ -243,7 +248,7 @@ fn a_reboot_follows_from_the_kernel_the_inhibitors_and_the_policy() {
             assert_eq!(changes.reboot, expected, "{new}");
             assert_eq!(changes.deferred, is_deferred, "{new}");
             assert_eq!(changes.units.is_empty(), is_deferred, "{new}");
-            assert_eq!(changes.remarks.len(), usize::from(key == "parameters"));
+            assert!(changes.remarks.is_empty());
         }
     }
 }

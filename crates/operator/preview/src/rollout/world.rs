@@ -87,7 +87,7 @@ impl<'a> World<'a> {
         for configuration in observed.configurations.values_mut() {
             configuration.metadata.deletion_timestamp = None;
             if let Some(status) = &mut configuration.status {
-                status.reset = None;
+                (status.reset, status.trial) = (None, None);
             }
         }
         if observed.join_token == OwnedSecret::Missing {

@@ -14,6 +14,7 @@
 //! - [`failure`]: failed updates; [`blame`]: those found later; [`state`]: the state of the rollout
 //! - [`joining`], [`join_operations`], [`leftovers`], [`reconfigure`]: new machines, and their join targets
 //! - [`membership`], [`defragmenting`]: the changes of etcd
+//! - [`trials`]: the verdict on a system that has booted once
 //! - [`conversion`]: the action for each [`Move`]
 
 mod blame;
@@ -32,6 +33,7 @@ mod phases;
 mod reconfigure;
 mod restarts;
 mod state;
+mod trials;
 mod turns;
 mod update;
 
@@ -127,6 +129,10 @@ pub enum Move {
     /// Records a failure, and rolls back to the previous revision.
     /// Without a permit, a host that has to restart for it waits.
     RollBack(Failure, Option<Permit>),
+    /// Makes the system of the trial boot with this ID the default.
+    KeepTrial(String),
+    /// Reboots the host from the trial boot with this ID into its previous system.
+    FallBack(String, Permit),
     /// Records a failure, and leaves the machine as it is.
     RecordFailure(Failure),
     /// Deletes the configuration of a leaving machine.
@@ -160,7 +166,8 @@ struct Planner<'a> {
 impl Planner<'_> {
     fn push(&mut self, machine: &MachineState, step: Move) {
         // Later checks of this plan count the activation.
-        if let Move::Activate(..) | Move::RollBack(_, Some(_)) | Move::Renew(_) = step
+        if let Move::Activate(..) | Move::RollBack(_, Some(_)) | Move::Renew(_) | Move::FallBack(..) =
+            step
             && let Some(node) = self.cluster.nodes.iter_mut().find(|it| it.is(machine))
         {
             node.is_activating = true;
@@ -234,6 +241,7 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
     joining::plan(&mut planner);
     let restarts = restarts::plan(&mut planner, failure.is_some());
     update::advance(&mut planner, failure.is_some());
+    trials::judge(&mut planner);
     permits::approve(&mut planner);
     let order = match failure {
         None => turns::start(&mut planner),

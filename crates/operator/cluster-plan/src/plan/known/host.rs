@@ -5,7 +5,7 @@ use kube::ResourceExt;
 use nico_api::etcd_restore::Mark;
 use nico_api::labels::FORCE_REMOVE;
 use nico_api::names::MachineName;
-use nico_api::nixos_configuration::Reboot;
+use nico_api::nixos_configuration::{Reboot, Trial};
 
 use crate::observed::components::Examination;
 
@@ -25,6 +25,8 @@ pub struct Host {
     pub(crate) is_unreachable: bool,
     /// Whether the reset system could be staged on the host, and is not.
     pub(crate) lacks_reset: bool,
+    /// The trial boot that is running, and whether it has passed.
+    pub(crate) trial: Option<(Trial, Option<bool>)>,
     /// The reboot during the last attempt to apply the configuration, and the end of that attempt.
     pub(crate) reboot: Option<(Reboot, Option<Timestamp>)>,
     /// Whether the host is a control plane that registers no Node.
@@ -80,6 +82,9 @@ impl Host {
                         .get(FORCE_REMOVE)
                         .is_none_or(|it| it != "true")
             }),
+            trial: view
+                .configuration
+                .and_then(|it| Some((it.status.as_ref()?.trial.clone()?, it.trial_verdict()))),
             is_emptied: view.machine.is_some_and(Mark::is_rejoining),
             is_unreachable: view.machine.is_some_and(|it| !it.is_discoverable()),
             reboot: attempt

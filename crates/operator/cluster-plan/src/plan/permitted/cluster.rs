@@ -120,12 +120,14 @@ impl<'a> ClusterState<'a> {
                     && (input.is_reachable() || !operation.awaits_gates())
                     && (operation.finished_at.is_none() || !machine.facts.needs_repair())
             });
-            let update = stage.is_in_progress().then_some(Change::Update);
+            let is_falling_back =
+                machine.host.is_available && matches!(machine.host.trial, Some((_, Some(false))));
+            let update = (stage.is_in_progress() || is_falling_back).then_some(Change::Update);
             let join = machine.join.is_running.then_some(Change::Join);
             RolloutNode {
                 machine,
                 stage,
-                is_activating: machine.is_applying(),
+                is_activating: machine.is_applying() || is_falling_back,
                 is_restarting: false,
                 active: join.or(operation.map(Operation::change)).or(update),
             }

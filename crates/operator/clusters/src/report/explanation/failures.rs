@@ -40,6 +40,7 @@ fn of_change(subject: &Subject<'_>, mut group: Group<'_, &Failure>) -> Notice {
         (_, Some(ConfigurationReason::EvaluationFailed)) => "failed to evaluate for",
         (Stage::Evaluate, _) => "cannot be prepared for",
         (Stage::Build, _) => "failed to build for",
+        (Stage::Copy, Some(ConfigurationReason::RolledBack)) => "failed its trial boot on",
         (Stage::Copy, _) => "cannot be installed on",
         (Stage::Drain, _) => "has stopped at the drain of",
         (Stage::Activate, _) => "failed to activate on",

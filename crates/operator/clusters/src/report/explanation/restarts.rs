@@ -1,13 +1,16 @@
-//! The notices about a rolling restart, and about certificates that have to be renewed.
+//! The notices about restarts and reboots, and about certificates that have to be renewed.
 
-use nico_api::condition;
 use nico_api::explanation::{Level, Notice};
 use nico_api::kubernetes_cluster::conditions::CERTIFICATES_VALID;
 use nico_api::kubernetes_cluster::{Change, RestartStatus};
+use nico_api::machine::{Facts, TrialState};
 use nico_api::reason::{BlockerClass, BlockerReason, ClusterReason};
+use nico_api::{Machine, condition};
 
-use super::{Subject, waits};
+use super::{Subject, listed, waits};
+use crate::plan::drift;
 use crate::report::cause::Cause;
+use crate::report::lane::Lane;
 
 pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
     if subject.is_deleted() {
@@ -21,8 +24,76 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
     Vec::from_iter(
         of_certificates(subject, restart.is_some())
             .into_iter()
-            .chain(restart),
+            .chain(restart.or_else(|| pending_reboot(subject)))
+            .chain(fallbacks(subject)),
     )
+}
+
+/// A rollout, and a reboot that waits for its window, have their own notices.
+fn pending_reboot(subject: &Subject<'_>) -> Option<Notice> {
+    let lanes = subject.lanes.iter().filter(|it| {
+        it.configuration
+            .and_then(|it| it.status.as_ref()?.reboot_required)
+            == Some(true)
+    });
+    let machines = Vec::from_iter(lanes.map(|it| it.machine.name.clone()));
+    let is_idle = subject.report.rollout.is_none()
+        && subject
+            .report
+            .blockers
+            .iter()
+            .all(|it| it.change != Change::Reboot);
+    let unprotected = machines.iter().find_map(|name| {
+        let cause = facts(subject, name).boot_fallback()?.err()?;
+        Some(format!(
+            "{name} would not fall back from a failed boot: {cause}"
+        ))
+    });
+    (is_idle && !machines.is_empty()).then(|| Notice {
+        level: Level::Info,
+        reason: "RebootRequired".to_owned(),
+        what: format!("a reboot is pending on {}", listed(&machines)),
+        cause: unprotected.unwrap_or_default(),
+        next_step: format!(
+            "Run {}, or set `rollout.reboot: IfNeeded`.",
+            subject.command("restart", &format!("{} --reboot", subject.report.name))
+        ),
+        machines,
+        ..Notice::default()
+    })
+}
+
+/// The machines that have failed a trial boot outside their turn, for example after a power cut.
+fn fallbacks(subject: &Subject<'_>) -> Option<Notice> {
+    let has_drifted =
+        |it: &&Lane<'_>| it.failures.is_empty() && it.configuration.is_some_and(drift::is_reported);
+    let names = subject
+        .lanes
+        .iter()
+        .filter(has_drifted)
+        .map(|it| it.machine.name.clone());
+    let machines =
+        Vec::from_iter(names.filter(|it| facts(subject, it).trial() == Some(TrialState::Failed)));
+    (!machines.is_empty()).then(|| Notice {
+        level: Level::Warning,
+        reason: "TrialBootFailed".to_owned(),
+        what: format!(
+            "{} fell back to the previous system after a reboot",
+            listed(&machines)
+        ),
+        next_step: "Push a fix for the kernel or the initrd.".to_owned(),
+        machines,
+        ..Notice::default()
+    })
+}
+
+fn facts<'a>(subject: &Subject<'a>, name: &str) -> Facts<'a> {
+    subject
+        .snapshot
+        .machines
+        .get(&subject.report.namespace, name)
+        .map(Machine::facts)
+        .unwrap_or_default()
 }
 
 /// A notice with the step that the restart is at, or the blocker that it waits for.

@@ -3,7 +3,7 @@
 mod storage;
 
 use nico_boot::Facts;
-use nico_boot::settings::{self, list, string};
+use nico_boot::settings::{self, string};
 
 use super::options::{Assignment, Value, assignments};
 use super::{Draft, hardware, kernel, network, unique};
@@ -133,6 +133,7 @@ fn carry_over(draft: &mut Draft, options: &[Assignment], is_derived: bool) {
             .all(|it| it.is_ascii_alphanumeric() || ".-_".contains(it));
         let is_copyable = is_undisputed && is_plain && !written.contains(&format!("{path} ="));
         match value {
+            Value::Text(kind) if kind == "luks" && !is_derived => left.push(path.as_str()),
             _ if !is_within(path, "boot") && !is_in(RELATED) => {}
             Value::Scalar(value)
                 if path == "boot.loader.efi.canTouchEfiVariables"
@@ -172,22 +173,7 @@ fn carry_over(draft: &mut Draft, options: &[Assignment], is_derived: bool) {
             .find(|it| it.contains(&format!("{path} =")));
         let items =
             unique(items.filter(|it| scanned.is_none_or(|line| !line.contains(&string(it)))));
-        if items.is_empty() {
-            continue;
-        }
-        // Nix allows an attribute only once in a set, so the items join a list that is already there.
-        let start = format!("{path} = [ ");
-        match draft.lines.iter_mut().find(|it| it.starts_with(&start)) {
-            Some(line) => {
-                let new: String = items
-                    .iter()
-                    .map(|it| string(it) + " ")
-                    .filter(|it| !line.contains(it))
-                    .collect();
-                line.insert_str(start.len(), &new);
-            }
-            None => lines.push(format!("{path} = {};", list(items))),
-        }
+        lines.extend(draft.extend_list(path, &items));
     }
     draft.section("From the host's /etc/nixos.", unique(lines));
     if !left.is_empty() {

@@ -58,6 +58,7 @@ impl Run<'_> {
                 .map_or(timeout, |it| it.min(timeout)),
             min_healthy_time: request.min_healthy_time,
             is_rollback: record.failure.is_some(),
+            boot_timeout: request.boot_timeout,
             files: None,
         }
     }

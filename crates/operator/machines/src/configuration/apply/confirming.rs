@@ -3,11 +3,13 @@
 use std::time::{Duration, Instant};
 
 use k8s_openapi::jiff::Timestamp;
+use nico_api::machine::TrialState;
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::Reboot;
+use nico_api::node_change::NodeChange;
 
-use super::super::delivery;
 use super::super::progress::Applied;
+use super::super::{delivery, trial};
 use super::activating::HostRequest;
 use super::logs::Log;
 use super::sessions::RECONNECT;
@@ -23,7 +25,7 @@ impl Run<'_> {
         let session = self.reconnect().await?;
         let host_request = HostRequest::Confirm(self.name());
         let state = self.request_with_retry(session, &host_request).await?;
-        let state = self.check_boot(system, state).await?;
+        let mut state = self.check_boot(system, state).await?;
         let mut applied = self.applied(system, &state)?;
         if let Some((remark, record)) = applied.remark.as_mut().zip(self.confirmed_record(&state)) {
             *remark = self.store_log(remark, Log::of(record)).await;
@@ -39,8 +41,13 @@ impl Run<'_> {
             delivery::finalize(&session, files, &self.redactor).await?;
             session.close().await;
         }
+        // The rollback of a trial boot has to leave its kernel, whatever the previous spec allows.
+        let undoes_trial = self.progress.status().trial.is_some()
+            && NodeChange::without_previous(self.configuration)
+                .failure
+                .is_some();
         if applied.reboot_required == Some(true)
-            && self.attempt.desired.request.may_reboot
+            && (self.attempt.desired.request.may_reboot || undoes_trial)
             && let Some(boot) = &state.boot
         {
             self.check_permit().await?;
@@ -48,7 +55,7 @@ impl Run<'_> {
             self.progress.rebooting(is_new_kernel, Timestamp::now());
             self.write().await?;
             // Units that failed before the reboot may be healthy now.
-            let state = self.check_boot(system, self.reboot(boot).await?).await?;
+            state = self.check_boot(system, self.reboot(boot).await?).await?;
             applied = Applied {
                 failed_units: Vec::new(),
                 remark: None,
@@ -58,6 +65,18 @@ impl Run<'_> {
                 let system = system.clone();
                 return Err(StepError::RebootIneffective { system });
             }
+        }
+        if state.trial == Some(TrialState::Running) {
+            let machine = self.machine().await;
+            trial::advance(
+                self.reconciler,
+                self.configuration,
+                &machine,
+                &mut self.progress,
+            )
+            .await?;
+        } else {
+            self.progress.set_trial(None, Timestamp::now());
         }
         Ok(applied)
     }
@@ -90,6 +109,14 @@ impl Run<'_> {
             self.reboot(boot).await?;
         }
         result.map(|()| state)
+    }
+
+    /// Stops the rollout of a system from which the host has fallen back, before its Node is drained.
+    pub(super) async fn refuse_failed_trial(&self, system: &StorePath) -> Result<(), StepError> {
+        if self.attempt.machine.facts().trial() == Some(TrialState::Failed) {
+            self.check_boot(system, self.inspect_host().await?).await?;
+        }
+        Ok(())
     }
 
     fn applied(&self, system: &StorePath, state: &HostState) -> Result<Applied, StepError> {
@@ -127,7 +154,9 @@ impl Run<'_> {
     /// Reboots the host and returns its state afterwards.
     async fn reboot(&self, boot: &str) -> Result<HostState, StepError> {
         let started = Instant::now();
-        let time_limit = BOOT_TIMEOUT.min(self.reconciler.settings.apply_timeout);
+        let time_limit = BOOT_TIMEOUT
+            .max(self.attempt.desired.request.boot_timeout * 3)
+            .min(self.reconciler.settings.apply_timeout);
         let session = self.reconnect().await?;
         host::reboot(&session, boot).await?;
         session.close().await;

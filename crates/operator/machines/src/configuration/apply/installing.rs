@@ -224,6 +224,7 @@ impl Run<'_> {
             host_key: &preflight.host_key,
             proof: preflight.proof,
             directory: workspace.path(),
+            architecture: self.attempt.machine.facts().architecture(),
             marker: &format!("{}\n", self.marker(started_at)),
         };
         let mut redactor = self.redactor.clone();

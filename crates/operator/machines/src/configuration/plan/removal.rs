@@ -17,7 +17,7 @@ use nico_api::{Machine, NixosConfiguration};
 
 use super::super::desired::Purpose;
 use super::super::observe::{Observed, has_finalizer};
-use super::super::progress::touched_the_host;
+use super::super::progress::{Progress, touched_the_host};
 use super::turn::{Permission, is_adopted};
 use super::{
     Action, Apply, Plan, RequeuePolicy, attempt, blocked, is_attempt_for, progress, ready_to_start,
@@ -123,19 +123,11 @@ pub(super) fn plan(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) 
     plan
 }
 
-/// Adds the staging of the reset system to a plan that does not change the host.
-pub(super) fn prepare(observed: &Observed, plan: &mut Plan, now: Timestamp) {
-    let (Some(machine), Some(desired)) = (&observed.machine, &observed.reset) else {
-        return;
-    };
-    let progress = match &plan.actions[..] {
-        [] => progress(&observed.configuration, Purpose::Install),
-        [Action::Report(progress)] => progress.clone(),
-        _ => return,
-    };
-    let mut desired = desired.clone();
+/// Stages the reset system, if the cluster waits for it.
+pub(super) fn prepare(observed: &Observed, progress: Progress, now: Timestamp) -> Option<Action> {
+    let (machine, mut desired) = (observed.machine.as_ref()?, observed.reset.clone()?);
     desired.request.hold = true;
-    plan.actions.push(Action::StageReset(Box::new(Apply {
+    Some(Action::StageReset(Box::new(Apply {
         machine: machine.clone(),
         desired,
         progress,
@@ -145,7 +137,7 @@ pub(super) fn prepare(observed: &Observed, plan: &mut Plan, now: Timestamp) {
         can_be_paused: false,
         permission: Permission::Verify,
         is_adopted: false,
-    })));
+    })))
 }
 
 /// Returns whether Kubernetes must be stopped before the desired state is even resolved. This is

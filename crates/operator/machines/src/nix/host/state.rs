@@ -1,5 +1,6 @@
 //! The state that a host reports: its running system and the result of the last activation.
 
+use nico_api::machine::TrialState;
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::ActivationAction;
 
@@ -10,7 +11,7 @@ const SCRIPT_FAILED: &str = "part of the activation script failed";
 pub struct HostState {
     /// The boot ID, which changes with every boot.
     pub boot: Option<String>,
-    /// The target of the system profile, which is the system that boots next.
+    /// The target of the system profile, which is the system that boots next, at least once.
     pub profile: Option<StorePath>,
     /// The most recently activated system. Absent if NixOS was never activated on the host.
     pub current: Option<StorePath>,
@@ -18,6 +19,10 @@ pub struct HostState {
     pub booted: Option<StorePath>,
     /// The boot default, if it was waiting for a reboot, and the host has had one that has not been checked.
     pub awaited: Option<StorePath>,
+    /// The state of the trial boot of the profile.
+    pub trial: Option<TrialState>,
+    /// Whether NICO has asked for the reboot into that trial, and has not seen it run.
+    pub is_trial_requested: bool,
     /// Generation number of the system profile.
     pub generation: Option<i64>,
     /// Whether the booted kernel, initrd, modules or parameters differ from those of the profile. Absent
@@ -68,6 +73,8 @@ pub struct Record {
     pub is_kept_for_etcd: bool,
     /// The error of the boot loader, if the rollback could not restore the boot default.
     pub boot_default_error: Option<String>,
+    /// The reason why the system has become the boot default without a trial, although the host supports one.
+    pub untried: Option<String>,
     /// The output of the activation up to the failure.
     pub output: String,
 }
@@ -216,9 +223,19 @@ format!("do not reboot the host, because its old boot default could not be resto
 
     /// Returns the warning for an activation that was kept despite problems.
     pub fn remark(&self) -> Option<String> {
-        if self.state != RecordState::Kept {
-            return None;
-        }
+        let untried = self
+            .untried
+            .iter()
+            .map(|it| format!("the next boot has no automatic fallback, because {it}"));
+        let is_perfect = self.untried.is_some()
+            && self.status.is_none()
+            && self.failing.is_empty()
+            && !self.is_deferred;
+        let parts = Vec::from_iter(untried.chain((!is_perfect).then(|| self.problems())));
+        (self.state == RecordState::Kept).then(|| parts.join("; "))
+    }
+
+    fn problems(&self) -> String {
         let status = self.status.unwrap_or_default();
         let failing = match self.failing.as_slice() {
             [] => String::new(),
@@ -238,10 +255,10 @@ format!("do not reboot the host, because its old boot default could not be resto
                 "switch-to-configuration exited with code {status}, but no system unit has failed"
             )
         } else {
-            return Some(failing);
+            return failing;
         };
         let separator = if failing.is_empty() { "" } else { "; " };
-        Some(self.with_output(format!("{failing}{separator}{rest}")))
+        self.with_output(format!("{failing}{separator}{rest}"))
     }
 
     fn with_output(&self, text: String) -> String {
@@ -269,6 +286,8 @@ pub(super) fn read(stdout: &str) -> HostState {
         current: fact("current").and_then(|path| path.parse().ok()),
         booted: fact("booted").and_then(|path| path.parse().ok()),
         awaited: fact("awaited").and_then(|path| path.parse().ok()),
+        trial: fact("trial").and_then(TrialState::parse),
+        is_trial_requested: fact("requested").is_some(),
         generation: fact("generation").and_then(|number| number.parse().ok()),
         reboot_required: match fact("reboot") {
             Some("yes") => Some(true),
@@ -302,6 +321,7 @@ pub(super) fn read(stdout: &str) -> HostState {
                 lost: split_words(fact("record.lost")),
                 has_script_failed: fact("record.script").is_some(),
                 boot_default_error: fact("record.unrestored").map(str::to_owned),
+                untried: fact("record.untried").map(str::to_owned),
                 is_kept_for_etcd: fact("record.stays") == Some("etcd"),
                 output: output.collect::<Vec<_>>().join("\n"),
             })

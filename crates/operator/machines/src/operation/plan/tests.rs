@@ -1,7 +1,6 @@
 use k8s_openapi::jiff::SignedDuration;
-use nico_api::machine_operation;
 use nico_api::references::LocalReference;
-use nico_api::{MachineOperationSpec, MachineSpec};
+use nico_api::{MachineOperationSpec, MachineSpec, machine_operation};
 
 use super::*;
 use OperationType::{Join, Reboot, RemoveEtcdMember, RestartKubernetes};
@@ -47,6 +46,7 @@ impl Case {
                 conflict: None,
             },
             host: Ok(Host {
+                has_fallen_back: false,
                 boot_id: "first".to_owned(),
                 is_activating: false,
             }),

@@ -17,6 +17,7 @@ while [ $# -gt 0 ]; do
     --ssh-store-setting) settings="$settings&$2=$3"; shift 2 ;;
     --target-host) host=$2; shift ;;
     --ssh-port) port=$2; shift ;;
+    --kexec) shift ;;
     --extra-files) extra=$2; shift ;;
     --copy-host-keys | --no-substitute-on-destination) ;;
     *) echo "unknown option $1" >&2; exit 1 ;;

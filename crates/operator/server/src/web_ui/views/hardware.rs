@@ -53,6 +53,8 @@ pub(super) fn system(machine: &Machine) -> Markup {
         ("TPM", "security.tpm"),
         ("Uptime in days", "uptime.days"),
         ("NixOS generation", "nixos.generation"),
+        ("Boot fallback", "nixos.bootFallback"),
+        ("No boot fallback", "nixos.noBootFallback"),
         ("DNS servers", "network.dnsServers"),
     ];
     html! { @for (label, dotted) in facts { (fact(label, machine.fact(dotted).and_then(text))) } }

@@ -15,6 +15,7 @@ let
     "cni-plugins"
     "conntrack-tools"
     "cri-tools"
+    "efibootmgr"
     "etcd"
     "curl"
     "ethtool"

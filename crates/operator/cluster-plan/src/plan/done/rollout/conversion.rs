@@ -219,6 +219,12 @@ impl Conversion<'_> {
                 name: self.existing()?.name_any(),
                 uid: self.existing()?.uid().unwrap_or_default(),
             },
+            Move::KeepTrial(boot_id) | Move::FallBack(boot_id, _) => Action::EndTrial {
+                machine,
+                name: self.existing()?.name_any(),
+                boot_id: boot_id.clone(),
+                has_passed: matches!(self.step, Move::KeepTrial(_)),
+            },
             Move::Act(action) => action.clone(),
         })
     }

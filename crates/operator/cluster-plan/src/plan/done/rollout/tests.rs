@@ -17,6 +17,7 @@ mod permits;
 mod removal;
 mod restarts;
 mod staging;
+mod trials;
 mod unknowns;
 mod versions;
 mod windows;
@@ -384,6 +385,8 @@ impl Case {
             Move::Activate(..) => "activate",
             Move::Restart(..) => "restart",
             Move::Complete => "complete",
+            Move::KeepTrial(_) => "keep",
+            Move::FallBack(..) => "fall back",
             Move::ForgetPrevious => "forget previous spec of",
             Move::RollBack(_, Some(_)) => "roll back",
             Move::RollBack(_, None) => "defer rollback of",

@@ -47,6 +47,20 @@ pub(super) fn add(draft: &mut Draft, facts: &Facts, scan: &str, options: &[Assig
             _ => {}
         }
     }
+    // A module from elsewhere, such as disko, may unlock a volume that is below no file system. CSI drivers open their own.
+    for (device, entry) in &facts.devices {
+        if let Layer::Luks { name, .. } = &entry.layer
+            && !used.contains(&device.as_str())
+            && !name.starts_with("pvc-")
+            && !options
+                .iter()
+                .any(|it| it.path.contains(&format!("luks.devices.{name}.")))
+        {
+            draft.to_do.push(format!(
+                "declare the LUKS volume {name}, unless the host does not open it when it boots"
+            ));
+        }
+    }
     if lines.iter().any(|it| it.starts_with("boot.swraid")) {
         // mdadm's monitor fails without a recipient.
         let recipient =

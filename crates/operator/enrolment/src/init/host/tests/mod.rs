@@ -296,3 +296,61 @@ fn an_installation_from_scratch_uses_the_drivers_and_addresses_of_the_host() {
         &[link, r#"interfaces."lan0".ipv4.addresses"#, "!luks"],
     );
 }
+
+#[test]
+fn a_luks_volume_is_not_lost_wherever_it_is_declared() {
+    let directory = tempfile::TempDir::with_prefix("etc").unwrap();
+    for (path, text) in [
+        ("nixos/configuration.nix", "{ imports = [ ../shared ]; }"),
+        (
+            "shared/default.nix",
+            "{ imports = [ ./.disks.nix ../nixos/configuration.nix ]; }",
+        ),
+        ("shared/.disks.nix", UNLOCKING),
+    ] {
+        crate::init::files::write(&directory.path().join(path), text).unwrap();
+    }
+    let script = include_str!("../../survey.sh").replace(
+        "/etc/nixos",
+        &format!("{}/nixos", directory.path().display()),
+    );
+    let survey = std::process::Command::new("sh")
+        .args(["-c", &script])
+        .output()
+        .unwrap()
+        .stdout;
+    let survey = String::from_utf8(survey).unwrap();
+    let unmounted = RAID.replace(
+        "boot\tend",
+        "boot\tdevice\tdm-9\t253:9\nboot\tmapped\tdm-9\tceph\tCRYPT-LUKS2-0-ceph\t0\nboot\tend",
+    );
+    for (survey, expected) in [
+        (survey.clone() + RAID, "luks.devices.crypted.device"),
+        (survey, "luks.devices.crypted.device"),
+        (
+            with_configuration(&unmounted, ""),
+            "declare the LUKS volume ceph",
+        ),
+    ] {
+        let host = installed(&survey);
+        assert_contains(&host.note, &[expected]);
+        assert!(may_prompt(&host.module, ""));
+    }
+}
+
+#[test]
+fn the_initrd_gets_the_driver_of_the_watchdog() {
+    for facts in [RAID, ZFS] {
+        let module = installed(&format!(
+            "watchdog iTCO_wdt\n{}",
+            with_configuration(facts, "")
+        ))
+        .module;
+        assert_contains(
+            &module,
+            &[r#"boot.initrd.availableKernelModules = [ "iTCO_wdt" "#],
+        );
+        assert_eq!(module.matches("availableKernelModules").count(), 1);
+        assert!(!may_prompt(&module, "") && may_prompt(&module, "prompt zfs"));
+    }
+}

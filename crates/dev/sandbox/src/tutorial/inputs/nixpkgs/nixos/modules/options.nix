@@ -161,6 +161,7 @@ in
     virtualisation.containerd.settings = set toml;
 
     # system/boot/systemd.nix
+    systemd.settings.Manager.RuntimeWatchdogSec = maybe types.str;
     systemd.services = set (submodule {
       after = list types.str;
       description = withDefault types.str "";
@@ -202,6 +203,7 @@ in
     boot.loader.grub = {
       enable = withDefault types.bool true;
       configurationLimit = withDefault types.int 100;
+      extraInstallCommands = withDefault types.str "";
       device = withDefault types.str "";
       devices = list types.str;
       efiInstallAsRemovable = flag;
