@@ -11,16 +11,17 @@ use serde_json::json;
 
 use crate::cluster::{is_settled, run_on, wait_for};
 
+const HOSTS: [(&str, u8); 2] = [("cp-01", 11), ("w-01", 21)];
+
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "run it with ./scripts/test --long"]
 async fn machines_form_a_cluster_although_they_move_after_their_installation() -> Result<()> {
     let Some(kubeadm) = kubeadm_or_skip() else {
         return Ok(());
     };
-    let hosts = [("cp-01", 11), ("w-01", 21)];
     let mut sandbox = Sandbox::create(&nico_binary()?)?;
     kubeadm.install(&mut sandbox)?;
-    sandbox.add_hosts(&hosts)?;
+    sandbox.add_hosts(&HOSTS)?;
     let repository = sandbox.repository();
     repository.write(
         "flake.nix",
@@ -43,34 +44,57 @@ async fn machines_form_a_cluster_although_they_move_after_their_installation() -
     );
     let mut lab = Lab::on(Stack::start(sandbox, &[("PATH", &path)])?).await?;
     lab.restart_operator()?;
-    lab.run(async |lab| {
-let network = lab.stack.sandbox().network().clone();
-let machine = |name, number| json!({"apiVersion": "nio.homystack.com/v1alpha1", "kind": "Machine", "metadata": {"name": name},
-                "spec": {"ipAddress": network.address(number), "sshKeySecretRef": {"name": manifests::KEY_SECRET}}}).to_string();
-lab.create_key().await?;
-for (name, number) in hosts {
-run_on(lab, name, concat!(include_str!("../server/netboot/empty-disk.sh"), "echo VARIANT_ID=installer >>/etc/os-release"))?;
-lab.apply(&machine(name, number)).await?;
+    lab.run(install).await
 }
-let cluster = json!({"apiVersion": "nico.homystack.com/v1alpha1", "kind": "KubernetesCluster", "metadata": {"name": "home"}, "spec": {
-            "gitRepo": lab.stack.sandbox().repository().url(), "configurationSubdir": nico_sandbox::flake::SUBDIRECTORY,
-            "controlPlane": {"machines": ["cp-01"]}, "dataPlane": {"machines": ["w-01"]},
-            "controlPlaneEndpoint": {"host": network.virtual_ip(), "virtualIP": true},
-            "secretDelivery": "Host", "deliverSshKey": false, "rollout": {"minHealthyTime": "1s"},
-        }});
-lab.apply(&cluster.to_string()).await?;
-for (name, number) in hosts {
-eventually("the installation", async || run_on(lab, name, "test -e /run/reboot").map(Some)).await?;
-let host = lab.stack.sandbox_mut().host_mut(name).context("no host")?;
-host.power_off();
-host.set_address(number + 30)?;
-host.power_on()?;
-// Network boot does this by itself.
-lab.apply(&machine(name, number + 30)).await?;
-}
-wait_for(lab, "the cluster is Ready", is_settled).await?;
-let nodes = run_on(lab, "cp-01", "kubectl --kubeconfig=/etc/kubernetes/admin.conf get nodes --output=wide")?;
-ensure!(hosts.iter().all(|it| nodes.contains(&network.address(it.1 + 30).to_string())), "{nodes}");
-Ok(())
-}).await
+
+async fn install(lab: &mut Lab) -> Result<()> {
+    let network = lab.stack.sandbox().network().clone();
+    let machine = |name, number| {
+        json!({"apiVersion": "nio.homystack.com/v1alpha1", "kind": "Machine", "metadata": {"name": name},
+                "spec": {"ipAddress": network.address(number), "sshKeySecretRef": {"name": manifests::KEY_SECRET}}}).to_string()
+    };
+    lab.create_key().await?;
+    for (name, number) in HOSTS {
+        run_on(
+            lab,
+            name,
+            concat!(
+                include_str!("../server/netboot/empty-disk.sh"),
+                "echo VARIANT_ID=installer >>/etc/os-release"
+            ),
+        )?;
+        lab.apply(&machine(name, number)).await?;
+    }
+    let cluster = json!({"apiVersion": "nico.homystack.com/v1alpha1", "kind": "KubernetesCluster", "metadata": {"name": "home"}, "spec": {
+        "gitRepo": lab.stack.sandbox().repository().url(), "configurationSubdir": nico_sandbox::flake::SUBDIRECTORY,
+        "controlPlane": {"machines": ["cp-01"]}, "dataPlane": {"machines": ["w-01"]},
+        "controlPlaneEndpoint": {"host": network.virtual_ip(), "virtualIP": true},
+        "secretDelivery": "Host", "deliverSshKey": false, "rollout": {"minHealthyTime": "1s"},
+    }});
+    lab.apply(&cluster.to_string()).await?;
+    for (name, number) in HOSTS {
+        eventually("the installation", async || {
+            run_on(lab, name, "test -e /run/reboot").map(Some)
+        })
+        .await?;
+        let host = lab.stack.sandbox_mut().host_mut(name).context("no host")?;
+        host.power_off();
+        host.set_address(number + 30)?;
+        host.power_on()?;
+        // Network boot does this by itself.
+        lab.apply(&machine(name, number + 30)).await?;
+    }
+    wait_for(lab, "the cluster is Ready", is_settled).await?;
+    let nodes = run_on(
+        lab,
+        "cp-01",
+        "kubectl --kubeconfig=/etc/kubernetes/admin.conf get nodes --output=wide",
+    )?;
+    ensure!(
+        HOSTS
+            .iter()
+            .all(|it| nodes.contains(&network.address(it.1 + 30).to_string())),
+        "{nodes}"
+    );
+    Ok(())
 }

@@ -89,10 +89,21 @@ run_or_resume() {
     kubeadm "$@" --config $configuration --skip-phases $skip
 }
 
+# An installed system may get another lease than its installer, and the certificates would keep the wrong address.
+wait_for_address() {
+    address=$(sed -n 's/.*"advertiseAddress":"\([^"]*\)".*/\1/p' $etc/init.json)
+    attempts=20
+    until [ -z "$address" ] || [ -n "$(ip -oneline address show to "$address")" ]; do
+        [ $((attempts -= 1)) -gt 0 ] || fail "this host does not have the address $address of its Machine"
+        sleep 1
+    done
+}
+
 init() {
     [ "$(cat $etc/first-command)" = init ] || [ "$command" = restore ] ||
         fail "this node began to initialize a cluster and is now told to join one;" \
             "if it has no data that you need, run 'kubeadm reset' on it"
+    wait_for_address
     write_configuration "$VERSION"
     # kubeadm rejects these files of an earlier attempt if the settings have changed since.
     [ ! -e $state/unfinished ] || rm -f /etc/kubernetes/*.conf /etc/kubernetes/pki/apiserver.*
