@@ -4,9 +4,11 @@ use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::jiff::Timestamp;
 use kube::Api;
 use kube::runtime::wait::await_condition;
 use nico_api::{NixosConfiguration, log};
@@ -234,6 +236,10 @@ impl OneHost {
         let host = host.context("the host")?;
         block_in_place(|| {
             host.power_off();
+            // No real host returns within the same second, and timestamps in a status have no fractions.
+            std::thread::sleep(Duration::from_millis(
+                1000 - u64::from(Timestamp::now().subsec_millisecond().unsigned_abs()),
+            ));
             host.power_on()
         })?;
         Ok(())

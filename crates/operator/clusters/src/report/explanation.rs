@@ -173,6 +173,16 @@ impl Subject<'_> {
             Some(_) if report.control_plane.ready_nodes == 0 => {
                 "the cluster does not serve: no control plane node is ready".to_owned()
             }
+            Some(running)
+                if report.target() == Some(running)
+                    && self
+                        .cluster
+                        .status
+                        .iter()
+                        .any(|it| !it.drifted_machines.is_empty()) =>
+            {
+                nodes
+            }
             Some(running) if report.target() == Some(running) => {
                 format!("the cluster runs {}, and {nodes}", short(running))
             }

@@ -281,7 +281,10 @@ impl Collector for Configurations {
         )?;
         for configuration in configurations {
             if let Ok(it) = &configuration.0
-                && let Some(is_required) = it.status.as_ref().and_then(|it| it.reboot_required)
+                && let Some(is_required) = it
+                    .status
+                    .as_ref()
+                    .map(|it| it.reboot_required == Some(true))
             {
                 let labels = [
                     ("namespace", it.namespace().unwrap_or_default()),
