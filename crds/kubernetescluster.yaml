@@ -695,6 +695,23 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                     x-kubernetes-list-type: map
+                  harmlessChanges:
+                    description: |-
+                      If set, even to `{}`, a change that cannot affect Pods needs no drain, and reaches the workers in growing waves. The
+                      cluster also stays `Ready` while a commit is staged, until a system turns out to differ.
+                    nullable: true
+                    properties:
+                      files:
+                        description: Paths in `/etc`, such as `/etc/backup.conf`. A final `*` matches any text.
+                        items:
+                          type: string
+                        type: array
+                      units:
+                        description: systemd units, such as `backup.service`. A final `*` matches any text.
+                        items:
+                          type: string
+                        type: array
+                    type: object
                   maintenance:
                     description: >-
                       Maintenance windows, outside which the disruption of a healthy node does not

@@ -503,6 +503,14 @@ spec:
                     description: Hash (`sha256:…`) of all inputs that determine the system, except the commit.
                     nullable: true
                     type: string
+                  differences:
+                    description: |-
+                      The parts that differ from the running system: units, paths in `/etc`, and others such as `kernel`. Absent if
+                      that is unknown, or if there are more than 64.
+                    items:
+                      type: string
+                    nullable: true
+                    type: array
                   kubernetesVersion:
                     description: >-
                       Kubernetes version in the closure, such as `1.31.4`. Absent if it cannot be
@@ -512,6 +520,11 @@ spec:
                   systemPath:
                     description: Nix store path of the system.
                     type: string
+                  unchanged:
+                    description: >-
+                      Whether the system and its host files are those that are applied, so that only
+                      the commit has to be recorded.
+                    type: boolean
                 required:
                 - commit
                 - systemPath
@@ -563,6 +576,14 @@ spec:
                     description: Hash (`sha256:…`) of all inputs that determine the system, except the commit.
                     nullable: true
                     type: string
+                  differences:
+                    description: |-
+                      The parts that differ from the running system: units, paths in `/etc`, and others such as `kernel`. Absent if
+                      that is unknown, or if there are more than 64.
+                    items:
+                      type: string
+                    nullable: true
+                    type: array
                   kubernetesVersion:
                     description: >-
                       Kubernetes version in the closure, such as `1.31.4`. Absent if it cannot be
@@ -572,6 +593,11 @@ spec:
                   systemPath:
                     description: Nix store path of the system.
                     type: string
+                  unchanged:
+                    description: >-
+                      Whether the system and its host files are those that are applied, so that only
+                      the commit has to be recorded.
+                    type: boolean
                 required:
                 - commit
                 - systemPath

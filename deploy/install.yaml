@@ -1087,6 +1087,23 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                     x-kubernetes-list-type: map
+                  harmlessChanges:
+                    description: |-
+                      If set, even to `{}`, a change that cannot affect Pods needs no drain, and reaches the workers in growing waves. The
+                      cluster also stays `Ready` while a commit is staged, until a system turns out to differ.
+                    nullable: true
+                    properties:
+                      files:
+                        description: Paths in `/etc`, such as `/etc/backup.conf`. A final `*` matches any text.
+                        items:
+                          type: string
+                        type: array
+                      units:
+                        description: systemd units, such as `backup.service`. A final `*` matches any text.
+                        items:
+                          type: string
+                        type: array
+                    type: object
                   maintenance:
                     description: >-
                       Maintenance windows, outside which the disruption of a healthy node does not
@@ -3069,6 +3086,14 @@ spec:
                     description: Hash (`sha256:…`) of all inputs that determine the system, except the commit.
                     nullable: true
                     type: string
+                  differences:
+                    description: |-
+                      The parts that differ from the running system: units, paths in `/etc`, and others such as `kernel`. Absent if
+                      that is unknown, or if there are more than 64.
+                    items:
+                      type: string
+                    nullable: true
+                    type: array
                   kubernetesVersion:
                     description: >-
                       Kubernetes version in the closure, such as `1.31.4`. Absent if it cannot be
@@ -3078,6 +3103,11 @@ spec:
                   systemPath:
                     description: Nix store path of the system.
                     type: string
+                  unchanged:
+                    description: >-
+                      Whether the system and its host files are those that are applied, so that only
+                      the commit has to be recorded.
+                    type: boolean
                 required:
                 - commit
                 - systemPath
@@ -3129,6 +3159,14 @@ spec:
                     description: Hash (`sha256:…`) of all inputs that determine the system, except the commit.
                     nullable: true
                     type: string
+                  differences:
+                    description: |-
+                      The parts that differ from the running system: units, paths in `/etc`, and others such as `kernel`. Absent if
+                      that is unknown, or if there are more than 64.
+                    items:
+                      type: string
+                    nullable: true
+                    type: array
                   kubernetesVersion:
                     description: >-
                       Kubernetes version in the closure, such as `1.31.4`. Absent if it cannot be
@@ -3138,6 +3176,11 @@ spec:
                   systemPath:
                     description: Nix store path of the system.
                     type: string
+                  unchanged:
+                    description: >-
+                      Whether the system and its host files are those that are applied, so that only
+                      the commit has to be recorded.
+                    type: boolean
                 required:
                 - commit
                 - systemPath

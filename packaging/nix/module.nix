@@ -62,6 +62,7 @@ in
         pkgs.gnupg
         pkgs.nixos-anywhere
         pkgs.openssh
+        pkgs.zstd
       ];
       serviceConfig = {
         Type = "exec";

@@ -6,6 +6,7 @@
   makeBinaryWrapper,
   nixos-anywhere,
   openssh,
+  zstd,
   rustPlatform,
 }:
 let
@@ -25,7 +26,7 @@ rustPlatform.buildRustPackage {
   # `nix` comes from the user's PATH, so that it matches the daemon.
   postInstall = ''
     sh packaging/install-extras $out
-    wrapProgram $out/bin/nico --suffix PATH : ${git}/bin:${git-lfs}/bin:${nixos-anywhere}/bin:${openssh}/bin
+    wrapProgram $out/bin/nico --suffix PATH : ${git}/bin:${git-lfs}/bin:${nixos-anywhere}/bin:${openssh}/bin:${zstd}/bin
   '';
 
   meta = {

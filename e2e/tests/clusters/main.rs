@@ -15,3 +15,4 @@ mod recovery;
 mod renaming;
 mod status_command;
 mod trial_boots;
+mod waves;

@@ -2,6 +2,7 @@
 
 mod activation;
 mod apply_secrets;
+mod copies;
 mod crash;
 mod deprecated;
 mod etcd_members;

@@ -24,7 +24,7 @@ async fn a_build_and_a_copy_tell_how_far_they_are_and_an_error_stays_whole() -> 
     }
     let mut one = OneHost::start(&[]).await?;
     one.with_programs()?;
-    let gated = "#!/bin/sh\nwhile [ $1 = --serve ] && [ ! -e /var/go ]; do sleep 0.1; done\nexec /usr/bin/nix-store \"$@\"";
+    let gated = "#!/bin/sh\nwhile [ $1 = --import ] && [ ! -e /var/go ]; do sleep 0.1; done\nexec /usr/bin/nix-store \"$@\"";
     one.program("nix-store", gated)?;
     let gate = one.repository().join(".git/go");
     one.write(

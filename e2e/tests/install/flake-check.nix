@@ -10,6 +10,7 @@ let
     inherit lib;
     git = package "git";
     git-lfs = package "git-lfs";
+    zstd = package "zstd";
     gnupg = package "gnupg";
     makeBinaryWrapper = package "wrapper";
     nixos-anywhere = package "nixos-anywhere";

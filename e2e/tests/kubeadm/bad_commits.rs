@@ -253,7 +253,7 @@ async fn start() -> Result<Option<Lab>> {
 async fn form(lab: &Lab, node_ready_timeout: &str) -> Result<ApiClient> {
     cluster::form(lab).await?;
     clients::speed_up_service_client(lab).await?;
-    let rollout = json!({"minHealthyTime": "10s", "nodeReadyTimeout": node_ready_timeout});
+    let rollout = json!({"minHealthyTime": "10s", "nodeReadyTimeout": node_ready_timeout, "harmlessChanges": {}});
     cluster::patch(lab, &json!({"spec": {"rollout": rollout}})).await?;
     Ok(ApiClient::start(lab))
 }

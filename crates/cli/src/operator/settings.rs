@@ -87,6 +87,9 @@ pub(crate) struct Arguments {
     /// Allow `file` URLs, which give access to the operator's file system.
     #[arg(long, env = "NIO_ALLOW_FILE_URLS", value_name = "BOOL", default_value_t = false, action = clap::ArgAction::Set)]
     allow_file_urls: bool,
+    /// Let hosts download store paths from their own binary caches.
+    #[arg(long, env = "NIO_SUBSTITUTE", value_name = "BOOL", default_value_t = true, action = clap::ArgAction::Set)]
+    substitute: bool,
 
     #[command(flatten, next_help_heading = "Network boot options")]
     pub(crate) boot: super::netboot::Arguments,
@@ -118,6 +121,7 @@ impl Arguments {
                 apply_timeout: self.nixos_apply_timeout,
                 backoff: self.backoff(),
                 allow_file_urls: self.allow_file_urls,
+                substitute_on_destination: self.substitute,
                 keep_unused_mirrors: self.keep_unused_mirrors,
                 evaluation_memory: self.eval_memory,
                 build_on: self.build_on.into(),

@@ -374,6 +374,13 @@ pub struct StagedSystem {
     /// Kubernetes version in the closure, such as `1.31.4`. Absent if it cannot be determined.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kubernetes_version: Option<String>,
+    /// Whether the system and its host files are those that are applied, so that only the commit has to be recorded.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unchanged: bool,
+    /// The parts that differ from the running system: units, paths in `/etc`, and others such as `kernel`. Absent if
+    /// that is unknown, or if there are more than 64.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub differences: Option<Vec<String>>,
     /// Hash (`sha256:…`) of all inputs that determine the system, except the commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub configuration_hash: Option<String>,
@@ -550,6 +557,11 @@ impl NixosConfiguration {
         let approved = self.annotations().get(labels::REMOVAL_APPROVED);
         approved.is_some() && approved == self.metadata.uid.as_ref()
     }
+}
+
+impl StagedSystem {
+    /// The maximum length of `differences`.
+    pub const MAX_DIFFERENCES: usize = 64;
 }
 
 impl Trial {

@@ -30,7 +30,7 @@ use crate::examinations::Examinations;
 use crate::inspections::Inspections;
 use crate::kubeconfig::{Hosts, SshHosts};
 use crate::metrics::Metrics;
-use crate::observe::Observer;
+use crate::observe::{LastReads, Observer};
 use crate::reconcile::{Error, Reconciler};
 use crate::settings::Settings;
 use crate::source::Sources;
@@ -141,6 +141,7 @@ async fn control(
                 clusters: clusters.clone(),
                 hosts: Some(hosts),
                 inspections: Inspections::default(),
+                last_reads: LastReads::default(),
                 examinations: Examinations::default(),
                 evaluations: Evaluations::new(evaluator),
                 workloads: Workloads::default(),

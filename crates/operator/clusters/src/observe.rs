@@ -1,7 +1,6 @@
 //! Reads the current state of a cluster into one [`Observed`] snapshot.
 //!
-//! The cluster's own objects are read directly from the API server: the KubernetesCluster, the
-//! Machines that it has claimed, and the NixosConfigurations and Secrets that it owns. Unclaimed
+//! The KubernetesCluster and its Secrets are read from the API server, and its [`members`] when that matters. Unclaimed
 //! Machines and competing clusters come from the watch caches. Stale data is harmless there,
 //! because a claim fails if the Machine has changed since it was read.
 
@@ -9,6 +8,7 @@ mod access;
 mod clusters;
 mod configurations;
 mod machines;
+mod members;
 mod secrets;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,16 +50,20 @@ use access::kubeconfig_state;
 use configurations::readable;
 use secrets::{join_token_state, secret, text};
 
+pub use members::LastReads;
+
 /// Reads the current state of clusters.
 pub struct Observer {
     /// Client for the management cluster.
     pub client: Client,
     /// Watch cache of all Machines.
     pub machines: Store<DeserializeGuard<Machine>>,
-    /// Watch cache of all NixosConfigurations, with most fields stripped.
+    /// Watch cache of all NixosConfigurations. Those of no cluster have most fields stripped.
     pub configurations: Store<GuardedConfiguration>,
     /// Watch cache of all KubernetesClusters.
     pub clusters: Store<DeserializeGuard<KubernetesCluster>>,
+    /// The versions in the last snapshot of each cluster.
+    pub last_reads: LastReads,
     /// Resolver for Git references.
     pub sources: Sources,
     /// SSH access to machines, or `None` if machines must not be contacted.
@@ -141,10 +145,14 @@ impl Observer {
         // Such a deletion needs neither kind, and their CRDs may be gone already.
         let ((machines, unreadable_machines), found) = match is_deleted_indirectly {
             true => Default::default(),
-            false => (
-                self.machines(namespace, &cluster).await?,
-                self.configurations(namespace, &cluster).await?,
-            ),
+            false => {
+                let members = self.members(&cluster).await?;
+                (
+                    self.machines(namespace, &cluster, &members.machines)
+                        .await?,
+                    members.configurations,
+                )
+            }
         };
         let secrets: Api<Secret> = Api::namespaced(self.client.clone(), namespace);
         let join_token = secret(&secrets, &naming::join_token(name)).await?;

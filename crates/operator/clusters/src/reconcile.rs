@@ -5,9 +5,8 @@ use std::time::{Duration, Instant};
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use nico_api::condition;
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, conditions as kind};
-use nico_api::labels;
+use nico_api::{condition, labels};
 use nico_runtime::category::{Categorized, Category};
 use nico_runtime::context::Context;
 use nico_runtime::status;
@@ -124,7 +123,9 @@ impl Reconciler {
             }
             let is_stale = plan.changes_control_plane(&observed)
                 && self.observer.inspections.expire(observed.uid(), started);
-            if !is_stale {
+            if !is_stale
+                && (plan.actions.is_empty() || self.observer.confirm(&observed.cluster).await?)
+            {
                 return Ok(Some((observed, plan, now)));
             }
         }

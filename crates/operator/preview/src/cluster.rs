@@ -83,6 +83,17 @@ pub(crate) async fn preview(
     let prediction = rollout::predict(observed, &expected, context.now);
     for machine in &mut preview.machines {
         machine.drain = prediction.drained.contains(&machine.name);
+        let is_enabled = observed.cluster.spec.rollout().harmless_changes.is_some();
+        let remark = prediction.harms.get(&machine.name).map(|harm| match (machine.drain, harm) {
+(_, None) => "not drained, because the change is harmless".to_owned(),
+(true, Some(harm)) => format!("drained, because {harm}"),
+(false, Some(_)) => "not drained, because draining is off, the node is down, or its Pods have no other node".to_owned(),
+});
+        machine
+            .changes
+            .remarks
+            .extend(remark.clone().filter(|_| is_enabled));
+        machine.drain_reason = remark;
         let mut steps = prediction.rollout.steps.iter();
         if machine.outcome == Outcome::Unchanged
             && steps.any(|it| it.machines.contains(&machine.name))
@@ -203,6 +214,7 @@ impl<'a> Machine<'a> {
                 expected = Expected {
                     changes: self.running.is_none()
                         || old.ok().is_none_or(|it| it.path != new.path),
+                    differences: old.ok().and_then(|old| compare::differences(old, new)),
                     from: old.ok().and_then(kubernetes),
                     to: kubernetes(new),
                 };

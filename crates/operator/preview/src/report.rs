@@ -72,6 +72,9 @@ pub struct MachinePreview {
     pub system_path: Option<String>,
     /// Whether the machine's Node is drained.
     pub drain: bool,
+    /// The reason why the Node of an updated machine is drained or not.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drain_reason: Option<String>,
     /// The changes.
     #[serde(flatten)]
     pub changes: Changes,

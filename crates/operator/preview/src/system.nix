@@ -17,6 +17,18 @@ let
 in
 {
   path = "${config.system.build.toplevel}";
+  # As in differences.sh of the operator.
+  parts = {
+    sw = path (config.system.path or null);
+    firmware = path (config.hardware.firmware or null);
+    activation = builtins.hashString "sha256" (
+      toString (
+        builtins.split "/[a-z0-9]{32}-(etc|system-path|users-groups[.]json)([^A-Za-z0-9._-])" (
+          config.system.activationScripts.script or ""
+        )
+      )
+    );
+  };
   boot = {
     kernel = path (config.boot.kernelPackages.kernel or null);
     kernelVersion = optional (config.boot.kernelPackages.kernel.version or null);

@@ -16,6 +16,8 @@ pub(crate) struct System {
     /// The store path.
     pub(crate) path: String,
     pub(crate) boot: Boot,
+    /// The identity of the other parts that decide whether a change is harmless.
+    pub(crate) parts: BTreeMap<String, Option<String>>,
     pub(crate) systemd: Systemd,
     /// The source, mode and owner of each entry in `/etc`, by relative path.
     pub(crate) etc: BTreeMap<String, String>,
@@ -54,7 +56,7 @@ pub(crate) struct Systemd {
 }
 
 /// An entry of `systemd.units`.
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Unit {
     /// False if the unit is masked.

@@ -79,3 +79,14 @@ fn default_drain_timeout() -> Duration {
 fn default_true() -> bool {
     true
 }
+
+/// The parts of a system that may change without a drain, in addition to those that NICO knows.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct HarmlessChanges {
+    /// systemd units, such as `backup.service`. A final `*` matches any text.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub units: Vec<String>,
+    /// Paths in `/etc`, such as `/etc/backup.conf`. A final `*` matches any text.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub files: Vec<String>,
+}

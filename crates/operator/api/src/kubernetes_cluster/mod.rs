@@ -18,7 +18,7 @@ pub use causes::{
     Awaited, NodeProblem, Outage, OutageCause, RolloutFailure, UnhealthyNode, VersionChange,
     VersionVerdict,
 };
-pub use drain::{Drain, DrainTimeoutPolicy, PodSelection};
+pub use drain::{Drain, DrainTimeoutPolicy, HarmlessChanges, PodSelection};
 pub use gates::{Gate, GateJob, GateObjects};
 pub use history::{HistoryEntry, HistoryResult, Rollback};
 pub use maintenance::{Day, Maintenance, MaintenanceScope, Override, Window};

@@ -7,7 +7,7 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::drain::Drain;
+use super::drain::{Drain, HarmlessChanges};
 use super::gates::Gate;
 use super::maintenance::Maintenance;
 use super::restart::Before;
@@ -287,6 +287,10 @@ pub struct RolloutStrategy {
     /// Settings for draining a node before it is disrupted.
     #[serde(default)]
     pub drain: Drain,
+    /// If set, even to `{}`, a change that cannot affect Pods needs no drain, and reaches the workers in growing waves. The
+    /// cluster also stays `Ready` while a commit is staged, until a system turns out to differ.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub harmless_changes: Option<HarmlessChanges>,
     /// Maximum time for a node to become Ready after its update.
     #[serde(default = "default_node_ready_timeout")]
     #[serde(deserialize_with = "crate::duration::deserialize")]
@@ -338,6 +342,7 @@ impl Default for RolloutStrategy {
             allow_version: None,
             max_unavailable_workers: default_max_unavailable(),
             drain: Drain::default(),
+            harmless_changes: None,
             node_ready_timeout: default_node_ready_timeout(),
             min_healthy_time: default_min_healthy_time(),
             exempt_from_health_check: vec![],

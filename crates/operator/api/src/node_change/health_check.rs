@@ -38,6 +38,9 @@ pub struct HealthCheck {
     /// The check of the gates, which follows this one; `None` once it has passed, or if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gates: Option<Box<GateCheck>>,
+    /// Whether the change is harmless, and so is part of a wave.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub harmless: bool,
     /// The evidence so far.
     #[serde(flatten)]
     pub phase: Phase,

@@ -12,6 +12,7 @@ pub(crate) mod cluster;
 pub(crate) mod disruption;
 pub(crate) mod gate_check;
 pub(crate) mod gates;
+pub(crate) mod harmless;
 pub(crate) mod input;
 pub(crate) mod join_rules;
 pub(crate) mod order;

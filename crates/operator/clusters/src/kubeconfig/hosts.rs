@@ -70,12 +70,12 @@ impl SshHosts {
 #[async_trait]
 impl Hosts for SshHosts {
     async fn run(&self, machine: &Machine, script: Script<'_>) -> Result<Output, HostError> {
-        let session = self.access.connect(machine, &self.deadlines).await?;
+        let session = Box::pin(self.access.resume(machine, &self.deadlines)).await?;
         let output = session
             .run_as_root("sh -s", script.0.as_bytes(), self.run_timeout)
-            .await;
-        session.close().await;
-        Ok(output?)
+            .await?;
+        self.access.keep(session);
+        Ok(output)
     }
 
     async fn other_server(&self, machine: &Machine) -> Option<String> {

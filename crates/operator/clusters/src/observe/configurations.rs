@@ -2,17 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use kube::api::ListParams;
-use kube::core::DeserializeGuard;
-use kube::{Api, Resource, ResourceExt};
+use kube::{Resource, ResourceExt};
+use nico_api::NixosConfiguration;
 use nico_api::names::MachineName;
-use nico_api::{KubernetesCluster, NixosConfiguration, labels};
 
-use crate::naming;
 use crate::ownership::Ownership;
 use crate::triggers::GuardedConfiguration;
 
-use super::{ObserveError, Observer, reading};
+use super::{ObserveError, Observer};
 
 impl Observer {
     pub(super) fn configured_by_others(
@@ -31,24 +28,6 @@ impl Observer {
                 Some((machine, configuration.name_any()))
             })
             .collect()
-    }
-
-    /// Lists the NixosConfigurations that have the cluster's label.
-    pub(super) async fn configurations(
-        &self,
-        namespace: &str,
-        cluster: &KubernetesCluster,
-    ) -> Result<Vec<GuardedConfiguration>, ObserveError> {
-        let api: Api<DeserializeGuard<NixosConfiguration>> =
-            Api::namespaced(self.client.clone(), namespace);
-        let label = naming::label_value(&cluster.name_any());
-        let list = api
-            .list(&ListParams::default().labels(&format!("{}={label}", labels::CLUSTER)))
-            .await
-            .map_err(reading(format!(
-                "the NixosConfigurations of cluster {label}"
-            )))?;
-        Ok(list.items)
     }
 }
 

@@ -3,24 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use kube::api::ListParams;
 use kube::core::DeserializeGuard;
 use kube::{Api, Resource, ResourceExt};
 use nico_api::names::MachineName;
-use nico_api::{KubernetesCluster, Machine, labels};
+use nico_api::{KubernetesCluster, Machine};
 
-use crate::naming;
 use crate::observed::claimant_uid;
 
 use super::{ObserveError, Observer, reading};
 
 impl Observer {
-    /// Returns all Machines of the namespace. Those that the cluster has claimed, according to
-    /// either the API server or the cache, are read directly from the API server.
+    /// Returns all Machines of the namespace. One that only the cache shows as `claimed` is read from the API server.
     pub(super) async fn machines(
         &self,
         namespace: &str,
         cluster: &KubernetesCluster,
+        claimed: &[DeserializeGuard<Machine>],
     ) -> Result<
         (
             BTreeMap<MachineName, Arc<Machine>>,
@@ -29,19 +27,14 @@ impl Observer {
         ObserveError,
     > {
         let api: Api<DeserializeGuard<Machine>> = Api::namespaced(self.client.clone(), namespace);
-        let label = naming::label_value(&cluster.name_any());
-        let claimed = api
-            .list(&ListParams::default().labels(&format!("{}={label}", labels::CLUSTER)))
-            .await
-            .map_err(reading(format!("the Machines of cluster {label}")))?;
         let mut found = Machines::default();
         for guard in self.machines.state() {
             if guard.meta().namespace.as_deref() == Some(namespace) {
                 found.insert(&guard);
             }
         }
-        let fresh: BTreeSet<String> = claimed.items.iter().map(ResourceExt::name_any).collect();
-        for guard in &claimed.items {
+        let fresh: BTreeSet<String> = claimed.iter().map(ResourceExt::name_any).collect();
+        for guard in claimed {
             found.insert(guard);
         }
         let stale: Vec<MachineName> = found

@@ -18,7 +18,7 @@ use crate::evaluations::Evaluations;
 use crate::examinations::Examinations;
 use crate::inspections::Inspections;
 use crate::naming;
-use crate::observe::{ObserveError, Observer, reading};
+use crate::observe::{LastReads, ObserveError, Observer, reading};
 use crate::observed::{KubeconfigState, Observed, OwnedSecret, Problem, Source, Workload};
 use crate::plan::configuration::uses_bootstrap_token;
 use crate::settings::Settings;
@@ -50,6 +50,7 @@ pub async fn read(
         sources: Sources::new(client.clone(), settings),
         hosts: None,
         inspections: Inspections::default(),
+        last_reads: LastReads::default(),
         examinations: Examinations::default(),
         evaluations: Evaluations::default(),
         workloads: Workloads::default(),

@@ -35,6 +35,8 @@ const SAFE_DEFAULTS: &str =
     interval: 6h
 ";
 
+const WAVES: &str = "    # A change that cannot affect Pods, such as a new SSH key, needs no drain.\n    harmlessChanges: {}\n";
+
 /// The manifests of a repository, in memory. Only [`Manifests::read`] does I/O.
 #[derive(Default)]
 pub(super) struct Manifests {
@@ -145,7 +147,7 @@ impl Manifests {
         };
         let text = yaml_edit::append(
             &self.files[path],
-            &format!("  rollout:\n    # {comment}\n    reboot: {policy}\n"),
+            &format!("  rollout:\n    # {comment}\n    reboot: {policy}\n{WAVES}"),
         );
         self.set(path, text);
     }

@@ -8,7 +8,7 @@
 
 mod activating;
 mod bootability;
-mod building;
+pub(super) mod building;
 mod confirming;
 mod copying;
 mod evaluating;
@@ -126,7 +126,8 @@ pub(super) async fn apply(
         return Err(ApplyError::AwaitingSpace);
     }
     let _watch = run.cancel_when_outdated();
-    match run.steps().await {
+    // Without optimization, each caller has several copies of an unboxed future on the stack.
+    match Box::pin(run.steps()).await {
         Ok(()) => Ok(()),
         Err(StepError::Interrupted(reason)) => Err(ApplyError::Interrupted(reason)),
         Err(StepError::Api(error)) => Err(ApplyError::Api(error)),
@@ -160,9 +161,12 @@ impl<'a> Run<'a> {
     }
 
     async fn steps(&mut self) -> Result<(), StepError> {
+        if self.attempt.only_records() {
+            return self.record_commit().await;
+        }
         let system = match self.resumed_system().await {
             Some(system) => system,
-            None => match self.deliver().await? {
+            None => match Box::pin(self.deliver()).await? {
                 Delivery::Active(system) => system,
                 Delivery::Staged(staged) => {
                     if self.is_restored() {
@@ -220,14 +224,14 @@ impl<'a> Run<'a> {
         if self.attempt.desired.request.hold {
             self.enter(Step::Copy).await?;
             self.refuse_failed_trial(&built.system).await?;
-            let staged = self.stage(&built, &workspace);
+            let staged = Box::pin(self.stage(&built, &workspace));
             return Ok(Delivery::Staged(self.cancellable(staged).await?));
         }
         self.lock = Some(self.lock_host().await?);
         if self.attempt.is_restricted() {
             let session = self.connect().await?;
             let host = self.inspect_with_token(&session).await?;
-            session.close().await;
+            self.keep(session);
             if let Some(why) = self.attempt.refusal(&host, &built.system) {
                 return Ok(Delivery::Refused(why));
             }
@@ -313,7 +317,10 @@ impl<'a> Run<'a> {
         }
         self.step = step;
         self.progress.enter(step, Timestamp::now());
-        Ok(self.write().await?)
+        if !self.is_quiet() {
+            self.write().await?;
+        }
+        Ok(())
     }
 
     /// Cancels an attempt other than a removal when the spec changes, or when the object is paused, deleted or
@@ -448,6 +455,30 @@ impl<'a> Run<'a> {
             events.publish(self.configuration, event).await;
         }
         Ok(())
+    }
+
+    /// Records a commit that changes nothing on the host.
+    async fn record_commit(&mut self) -> Result<(), StepError> {
+        let (now, client, commit) = (
+            Timestamp::now(),
+            &self.reconciler.context.client,
+            &self.attempt.desired.commit,
+        );
+        claim::record(
+            client,
+            &self.attempt.machine,
+            &self.configuration.name_any(),
+            commit,
+            now,
+        )
+        .await?;
+        self.progress.record_commit(&self.attempt.desired, now);
+        Ok(self.write().await?)
+    }
+
+    /// Whether only the steps that take long are written to the status. Each write makes the machine's cluster reconcile.
+    fn is_quiet(&self) -> bool {
+        self.attempt.desired.request.hold && self.attempt.is_restricted()
     }
 
     async fn write(&self) -> Result<(), kube::Error> {

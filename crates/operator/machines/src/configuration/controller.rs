@@ -32,6 +32,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::Guarded;
 use super::apply::ApplyError;
+use super::apply::building::Staged;
 use super::evaluator::Evaluator;
 use super::execute::{ExecuteError, execute};
 use super::observe::Observer;
@@ -95,6 +96,7 @@ pub(super) struct Reconciler {
     pub(super) observer: Observer,
     pub(super) nix: Nix,
     pub(super) workspaces: Workspaces,
+    pub(super) staged: Staged,
     pub(super) settings: Settings,
     pub(super) metrics: ConfigurationMetrics,
     reconciles: ReconcileMetrics,
@@ -108,6 +110,7 @@ impl Reconciler {
     fn forget(&self, object: &Guarded) {
         let uid = object.uid().unwrap_or_default();
         self.observer.forget(&uid);
+        self.staged.take(object);
         self.unreadable.forget(&uid);
         let namespace = object.namespace().unwrap_or_default();
         if let Ok(configuration) = &object.0 {
@@ -171,6 +174,7 @@ pub(crate) async fn run(
         nix: Nix::new(settings.nix(), metrics.clone()),
         observer: Observer::new(client.clone(), mirrors),
         workspaces,
+        staged: Staged::default(),
         access,
         locks,
         settings,

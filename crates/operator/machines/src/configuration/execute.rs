@@ -341,6 +341,9 @@ async fn change_host(
     if attempt.failures > 0 && !matches!(result, Err(ApplyError::AwaitingSpace)) {
         reconciler.metrics.retried(&namespace);
     }
+    if attempt.only_records() {
+        return Ok(result?);
+    }
     let event = match &result {
         Ok(()) => {
             let commit = attempt.desired.commit.short();

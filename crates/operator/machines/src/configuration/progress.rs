@@ -318,14 +318,7 @@ impl Progress {
 
     /// Records that the desired system was confirmed over a new connection.
     pub(super) fn succeed(&mut self, desired: &Desired, applied: &Applied, now: Timestamp) {
-        if let Some(attempt) = &mut self.status.last_attempt {
-            attempt.step = Some(Step::Record);
-            attempt.finished_at = Some(Time(now));
-            attempt.outcome = Some(Outcome::Succeeded);
-            attempt.message = None;
-            attempt.failures = Some(0);
-            attempt.rollbacks = None;
-        }
+        self.end_attempt(now);
         self.status.staged = None;
         self.status.system_path = Some(applied.system.to_string());
         self.status.outdated_token = None;
@@ -349,6 +342,24 @@ impl Progress {
             }
         }
         steps::record_times(&mut self.status, Some(now));
+    }
+
+    fn end_attempt(&mut self, now: Timestamp) {
+        if let Some(attempt) = &mut self.status.last_attempt {
+            attempt.step = Some(Step::Record);
+            attempt.finished_at = Some(Time(now));
+            attempt.outcome = Some(Outcome::Succeeded);
+            attempt.message = None;
+            attempt.failures = Some(0);
+            attempt.rollbacks = None;
+        }
+    }
+
+    /// Records a commit that has the applied system and files.
+    pub(super) fn record_commit(&mut self, desired: &Desired, now: Timestamp) {
+        self.end_attempt(now);
+        self.status.applied_commit = Some(desired.commit.to_string());
+        self.ready(now);
     }
 
     /// Records the system that the host is currently running. Does not set `lastAppliedTime`, because

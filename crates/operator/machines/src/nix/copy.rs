@@ -1,47 +1,220 @@
-//! Copies closures to a host with `nix copy` over OpenSSH.
+//! Copies closures to a host from its binary caches, as a compressed stream, or with `nix copy` over OpenSSH.
 
-use std::time::{Duration, Instant};
+use std::collections::HashSet;
+use std::pin::pin;
+use std::time::Instant;
 
 use nico_api::names::StorePath;
-use nico_process::Redactor;
-use nico_ssh::{Session, quote};
+use nico_process::{Redactor, printable_line};
+use nico_ssh::{Output, Session, quote};
 
 use super::destination::{ALIAS, Destination};
 use super::error::NixError;
-use super::local::{Nix, ProgressSender, acquire};
-use super::remote::ROOT;
+use super::local::{Nix, ProgressSender, StepProgress, acquire};
+use super::packs::{self, SizedPath};
 use crate::metrics::configurations::BuildType;
 
-/// Timeout for creating a GC root.
-const ROOT_TIMEOUT: Duration = Duration::from_secs(30);
+const SCRIPT: &str = include_str!("copy.sh");
+
+/// A smaller difference is sent without asking a binary cache.
+const MIN_CACHED_BYTES: u64 = 2_000_000;
+
+/// `nix-store --import` holds each path in memory, so larger ones go through `nix copy`.
+const MAX_PACKED_BYTES: u64 = 128 << 20;
+
+/// The part of a closure that a host lacks, and its means to get it.
+#[derive(Default)]
+struct Survey {
+    /// Each path comes after those that it refers to.
+    missing: Vec<SizedPath>,
+    has_zstd: bool,
+    /// The host names of the binary caches, whose URLs may contain credentials.
+    caches: String,
+}
+
+/// The copy of one system to one host.
+struct Shipment<'a> {
+    nix: &'a Nix,
+    system: &'a StorePath,
+    closure: Vec<SizedPath>,
+    session: &'a Session,
+    progress: &'a ProgressSender,
+}
+
+impl Shipment<'_> {
+    fn command(&self, verb: &str) -> String {
+        format!(
+            "sh -c {} nio {verb} {}",
+            quote(SCRIPT),
+            quote(self.system.as_str())
+        )
+    }
+
+    async fn run(&self, verb: &str, paths: &[SizedPath]) -> Option<Output> {
+        let input = String::from_iter(paths.iter().map(|it| format!("{}\n", it.0)));
+        self.session
+            .run_as_root(
+                &self.command(verb),
+                input.as_bytes(),
+                self.nix.settings.copy_timeout,
+            )
+            .await
+            .ok()
+    }
+
+    async fn survey(&self) -> Survey {
+        let Some(output) = self
+            .run("survey", &self.closure)
+            .await
+            .filter(|it| it.success() && !self.closure.is_empty())
+        else {
+            return Survey::default();
+        };
+        let output = String::from_utf8_lossy(&output.stdout);
+        let lines = HashSet::<_>::from_iter(output.lines());
+        let urls = output
+            .lines()
+            .filter_map(|it| it.strip_prefix("caches "))
+            .flat_map(str::split_whitespace);
+        let hosts = urls.filter_map(|it| {
+            it.split_once("://")?
+                .1
+                .rsplit('@')
+                .next()?
+                .split(['/', '?'])
+                .next()
+        });
+        Survey {
+            missing: self
+                .closure
+                .iter()
+                .filter(|it| lines.contains(&*it.0))
+                .cloned()
+                .collect(),
+            has_zstd: lines.contains("has zstd"),
+            caches: printable_line(&Vec::from_iter(hosts).join(", ")),
+        }
+    }
+
+    async fn measured<T>(&self, work: impl Future<Output = T>) -> T {
+        tokio::select! {
+            result = work => result,
+            never = self.nix.measure_copy(self.system, self.session, self.progress) => match never {},
+        }
+    }
+
+    /// Lets the host download what its caches have. Returns a warning if they do not respond.
+    async fn substitute(&self, survey: &Survey) -> Option<String> {
+        let caches = format!(
+            "the host's binary caches ({})",
+            if survey.caches.is_empty() {
+                "Nix's default"
+            } else {
+                &survey.caches
+            }
+        );
+        self.progress.send_replace(Some(StepProgress {
+            text: format!("asking {caches}, for at most 30 s"),
+            percent: None,
+        }));
+        let answer = self.run("ask", &survey.missing).await?;
+        self.progress.send_replace(None);
+        if answer.success() {
+            self.measured(self.run("substitute", &survey.missing)).await;
+        }
+        matches!(answer.status, 124 | 137).then(|| {
+            format!("{caches} did not respond within 30 s; NIO_SUBSTITUTE=false skips them")
+        })
+    }
+
+    /// Returns whether the paths have arrived.
+    async fn send(&self, paths: &[SizedPath]) -> bool {
+        if paths.is_empty() {
+            return true;
+        }
+        let started = Instant::now();
+        let Ok(frames) = self.nix.pack(paths).await else {
+            return false;
+        };
+        let (_permit, command) = (acquire(&self.nix.copies).await, self.command("import"));
+        let import = self.session.stream_as_root(
+            &command,
+            packs::stream(&frames),
+            tokio::io::sink(),
+            self.nix.settings.copy_timeout,
+        );
+        let has_arrived = self.measured(import).await.is_ok_and(|it| it.success());
+        self.nix
+            .metrics
+            .built(BuildType::Copy, has_arrived, started.elapsed());
+        has_arrived
+    }
+}
 
 impl Nix {
     /// Copies the closure of a store path, skipping the paths that the host already has, and
-    /// protects it from the host's garbage collector until the next system is copied or built.
+    /// protects it from the host's garbage collector until the next system is copied or built. Returns a warning.
+    ///
+    /// `nix copy` takes over whatever fails, and reports the error. Only then is `destination` awaited.
     ///
     /// # Errors
     /// [`NixError::Copy`], [`NixError::Session`].
-    pub async fn copy(
+    pub async fn copy<E: From<NixError>>(
         &self,
-        path: &StorePath,
-        destination: &Destination,
+        system: &StorePath,
+        destination: impl Future<Output = Result<Destination, E>>,
         session: &Session,
         redactor: &Redactor,
-        progress_sender: &ProgressSender,
-    ) -> Result<(), NixError> {
-        let _permit = acquire(&self.copies).await;
-        tokio::select! {
-            copied = self.copy_as(path, &[], destination, session, redactor) => copied?,
-            never = self.measure_copy(path, session, progress_sender) => match never {},
+        progress: &ProgressSender,
+    ) -> Result<Option<String>, E> {
+        let copy = Shipment {
+            nix: self,
+            system,
+            closure: self.closure(system).await.unwrap_or_default(),
+            session,
+            progress,
+        };
+        let (mut survey, mut warning) = (copy.survey().await, None);
+        if self.settings.substitute_on_destination
+            && survey.missing.iter().map(|it| it.1).sum::<u64>() >= MIN_CACHED_BYTES
+        {
+            warning = copy.substitute(&survey).await;
+            survey = copy.survey().await;
         }
-        // A system without a root is still usable: if it is collected, it is copied again.
-        let link = format!("ln -sfn {} {ROOT}", quote(path.as_str()));
-        let linked = session.run_as_root(&link, b"", ROOT_TIMEOUT).await;
-        if !linked.is_ok_and(|output| output.success()) {
-            let host = &destination.display_name;
-            tracing::warn!(host, %path, "cannot protect the system from garbage collection");
+        let (mut destination, mut prepared) = (pin!(destination), None);
+        let mut rest = if survey.has_zstd {
+            &survey.missing[..]
+        } else {
+            &[]
+        };
+        loop {
+            let (small, others) = rest.split_at(
+                rest.iter()
+                    .position(|it| it.1 > MAX_PACKED_BYTES)
+                    .unwrap_or(rest.len()),
+            );
+            let path = match (
+                survey.has_zstd && copy.send(small).await,
+                others.split_first(),
+            ) {
+                (true, None) => return Ok(warning),
+                (true, Some((large, later))) => {
+                    rest = later;
+                    large.0.as_str()
+                }
+                (false, _) => system.as_str(),
+            };
+            let destination = match &mut prepared {
+                Some(it) => it,
+                empty => empty.insert(destination.as_mut().await?),
+            };
+            let _permit = acquire(&self.copies).await;
+            copy.measured(self.copy_as(path, &[], destination, session, redactor))
+                .await?;
+            if path == system.as_str() {
+                return Ok(warning);
+            }
         }
-        Ok(())
     }
 
     /// Copies a derivation and its build inputs, but not its outputs.
@@ -57,13 +230,19 @@ impl Nix {
     ) -> Result<(), NixError> {
         let _permit = acquire(&self.copies).await;
         let options = ["--derivation"];
-        self.copy_as(derivation, &options, destination, session, redactor)
-            .await
+        self.copy_as(
+            derivation.as_str(),
+            &options,
+            destination,
+            session,
+            redactor,
+        )
+        .await
     }
 
     async fn copy_as(
         &self,
-        path: &StorePath,
+        path: &str,
         options: &[&str],
         destination: &Destination,
         session: &Session,
@@ -81,18 +260,16 @@ impl Nix {
         let started = Instant::now();
         let mut command = self.nix(&["copy", "--no-check-sigs"]);
         command.args(options);
-        if self.settings.substitute_on_destination {
-            command.arg("--substitute-on-destination");
-        }
+
         let ssh_options = format!("-F {}", quote(&destination.configuration.to_string_lossy()));
         command
             .env("NIX_SSHOPTS", ssh_options)
-            .args(["--to", &store, path.as_str()]);
+            .args(["--to", &store, path]);
         let copied = nico_process::run(command, self.settings.copy_timeout, redactor).await;
         self.metrics
             .built(BuildType::Copy, copied.is_ok(), started.elapsed());
         copied.map(|_| ()).map_err(|source| NixError::Copy {
-            path: path.to_string(),
+            path: path.to_owned(),
             host: destination.display_name.clone(),
             source,
         })

@@ -405,13 +405,15 @@ change() {
   }
   end=$(($(seconds_since_boot) + seconds))
   turns=0
+  listen confirmation
+  notify progress
   # Of a confirmation and the end of the wait, one can take the file away.
   until [ -e "$lock/confirmed" ]; do
     if [ "$(seconds_since_boot)" -ge "$end" ] && mv "$lock/pending" "$lock/expired" 2>/dev/null; then
       undo not-confirmed ''
       return
     fi
-    pause
+    block
   done
   # Some units take a moment to fail.
   if ! is_for_next_boot; then
@@ -430,6 +432,7 @@ run() {
     [ "$(holder)" = "$1" ] || exit 0
     pause
   done
+  notify progress
   limit=$7
   recover
   if [ "$attempt" != "$2" ]; then
@@ -468,11 +471,12 @@ is_waiting() {
 # Waits for the guard: until it waits for a confirmation, or has ended.
 follow() {
   turns=0
+  listen progress
   while is_guarded; do
     if [ "$1" = waiting ] && is_waiting; then
       break
     fi
-    pause
+    block
   done
   if [ -e "$lock/refused" ] && ! is_guarded; then
     cat "$lock/refused" >&2
@@ -504,14 +508,16 @@ start() {
     exit "$refused"
   }
   me=$(holder)
+  mkfifo "$lock/progress" "$lock/confirmation" 2>/dev/null
   launch "$me" "$@"
+  listen progress
   end=$(($(seconds_since_boot) + 30))
   while [ "$(holder)" = "$me" ]; do
     if [ "$(seconds_since_boot)" -ge "$end" ]; then
       release
       exit "$not_started"
     fi
-    pause
+    block
   done
   follow waiting
   report
@@ -521,7 +527,7 @@ confirm() {
   if load && [ "$attempt" = "$1" ] && ! is_settled; then
     if is_guarded; then
       follow waiting
-      mv "$lock/pending" "$lock/confirmed" 2>/dev/null
+      mv "$lock/pending" "$lock/confirmed" 2>/dev/null && notify confirmation
       follow end
     else
       # Whoever was to wait for this is dead: what it began is ended first.

@@ -14,7 +14,7 @@ mod state;
 use std::time::Duration;
 
 use nico_api::names::StorePath;
-use nico_api::nixos_configuration::ActivationAction;
+use nico_api::nixos_configuration::{ActivationAction, StagedSystem};
 use nico_distribution::Distribution;
 use nico_process::{Redactor, printable_line, tail};
 use nico_runtime::category::{Categorized, Category};
@@ -178,6 +178,37 @@ pub async fn boot_facts(session: &Session) -> Result<nico_boot::Facts, HostError
     )
     .await?;
     Ok(nico_boot::Facts::parse(&stdout))
+}
+
+/// Returns the parts in which a system on the host differs from the running one, if they can be listed.
+pub(crate) async fn differences(session: &Session, system: &StorePath) -> Option<Vec<String>> {
+    let (script, redactor) = (include_str!("host/differences.sh"), Redactor::default());
+    let stdout = run_script(
+        session,
+        "compare the systems",
+        script,
+        &[system.as_str()],
+        COMMAND_TIMEOUT,
+        &redactor,
+    )
+    .await
+    .ok()?;
+    let parts = Vec::from_iter(
+        stdout
+            .lines()
+            .filter_map(|it| it.strip_prefix("differs: "))
+            .map(printable_line),
+    );
+    (parts.len() <= StagedSystem::MAX_DIFFERENCES).then_some(parts)
+}
+
+/// Returns whether the host has a system in its store.
+pub(crate) async fn has_system(session: &Session, system: &StorePath) -> bool {
+    let command = format!("test -e {}", quote(system.as_str()));
+    session
+        .run_as_root(&command, b"", COMMAND_TIMEOUT)
+        .await
+        .is_ok_and(|it| it.success())
 }
 
 /// Returns the unit with which a system on the host would start a control plane.
@@ -395,5 +426,12 @@ fn script() -> String {
         quote(&layouts.join("\n")),
         quote(&nico_distribution::script::leave_etcd())
     );
-    format!("guard={}\neval \"$guard\"\n", quote(&guard))
+    let code = guard
+        .lines()
+        .map(str::trim_start)
+        .filter(|it| !it.starts_with('#'));
+    format!(
+        "guard={}\neval \"$guard\"\n",
+        quote(&Vec::from_iter(code).join("\n"))
+    )
 }

@@ -15,6 +15,7 @@ use tokio::sync::{OnceCell, Semaphore, watch};
 use super::build_log::BuildLog;
 use super::error::NixError;
 use super::kubernetes;
+use super::packs::Packs;
 use super::store::{GarbageCollection, Store};
 use crate::metrics::configurations::{BuildType, ConfigurationMetrics};
 
@@ -74,6 +75,7 @@ pub struct Nix {
     pub(super) installations: Arc<Semaphore>,
     pub(super) evaluator: Arc<Evaluator>,
     pub(super) store: Arc<Store>,
+    pub(super) packs: Arc<Packs>,
     /// The store path of the package with `nixos-anywhere`, once Nix has got it.
     pub(super) installer_package: Arc<OnceCell<PathBuf>>,
     builds: Arc<Semaphore>,
@@ -99,6 +101,7 @@ impl Nix {
             evaluator: Arc::new(evaluator),
             store,
             installer_package: Arc::default(),
+            packs: Arc::default(),
             builds: permits(settings.builds),
             settings: Arc::new(settings),
             metrics,

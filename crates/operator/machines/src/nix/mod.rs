@@ -17,6 +17,7 @@ pub mod host;
 mod inputs;
 mod kubernetes;
 mod local;
+mod packs;
 mod remote;
 mod setup;
 mod sources;

@@ -4,7 +4,7 @@
 # the identity of its holder; the record is a file on disk.
 
 boot_id() {
-  cat /proc/sys/kernel/random/boot_id
+  read -r id </proc/sys/kernel/random/boot_id && echo "$id"
 }
 
 seconds_since_boot() {
@@ -18,6 +18,22 @@ pause() {
   turns=$((turns + 1))
   if [ "$turns" -lt 60 ]; then nap=0.05; else nap=0.3; fi
   sleep "$nap" 2>/dev/null || sleep 1
+}
+
+# usage: listen PIPE
+# A pipe keeps a notification only while it is open, so this comes before the test of what is awaited.
+listen() {
+  is_listening=''
+  [ -p "$lock/$1" ] && command exec 8<>"$lock/$1" && is_listening=yes
+}
+
+# Waits for a notification. The other side may have been killed, so the wait ends after a second.
+block() {
+  [ -n "$is_listening" ] && { timeout 1 head -c 1 <&8 >/dev/null 2>&1 || [ $? = 124 ]; } || pause
+}
+
+notify() {
+  [ ! -p "$lock/$1" ] || echo 1<>"$lock/$1"
 }
 
 # The moment at which a process started: with it, a pid names one process. Fails when there is
@@ -39,7 +55,7 @@ is_running() {
 }
 
 holder() {
-  cat "$lock/holder" 2>/dev/null
+  { read -r identity <"$lock/holder"; } 2>/dev/null && echo "$identity"
 }
 
 is_guarded() {
@@ -81,8 +97,10 @@ acquire() {
 release() {
   rm -f "$gc_root"
   [ "$(readlink "$built_root")" != "${system-}" ] || rm -f "$built_root"
+  listen progress
   rm -rf "$lock"
   rmdir "${lock%/*}" 2>/dev/null
+  [ -z "$is_listening" ] || echo >&8
 }
 
 remove_record() {

@@ -64,6 +64,11 @@ impl Nix {
     }
 
     async fn sizes(&self, path: &StorePath) -> Option<Sizes> {
+        self.closure(path).await.map(Sizes::from_iter)
+    }
+
+    /// Lists a closure. Each path comes after those that it refers to.
+    pub(super) async fn closure(&self, path: &StorePath) -> Option<Vec<(String, u64)>> {
         let paths = self.query("--requisites", path.as_str()).await?;
         let sizes = self.query("--size", &paths).await?;
         let pairs = paths.lines().zip(sizes.lines());

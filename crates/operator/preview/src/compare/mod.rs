@@ -12,7 +12,8 @@ mod unit_file;
 mod unit_set;
 mod units;
 
-use std::collections::BTreeSet;
+use nico_api::nixos_configuration::StagedSystem;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::report::{Changes, FileAction, FileChange, Reboot};
 use crate::system::{Boot, System, package_name};
@@ -56,6 +57,37 @@ pub(crate) fn systems(old: &System, new: &System, host: Host) -> Changes {
     };
     changes.reboot_reasons = reasons;
     changes
+}
+
+/// Returns the parts that differ, as the operator finds them in the two closures.
+pub(crate) fn differences(old: &System, new: &System) -> Option<Vec<String>> {
+    fn keys<T: PartialEq>(
+        old: &BTreeMap<String, T>,
+        new: &BTreeMap<String, T>,
+    ) -> BTreeSet<String> {
+        old.keys()
+            .chain(new.keys())
+            .filter(|it| old.get(*it) != new.get(*it))
+            .cloned()
+            .collect()
+    }
+    let (before, after) = (&old.systemd, &new.systemd);
+    let mut parts = keys(before.units.as_ref()?, after.units.as_ref()?);
+    parts.extend(keys(&old.parts, &new.parts));
+    parts.extend(files(old, new).into_iter().map(|it| it.path));
+    let others = [
+        ("kernel", !boot_changes(&old.boot, &new.boot).is_empty()),
+        (
+            "switch-inhibitors",
+            old.boot.inhibitors != new.boot.inhibitors,
+        ),
+        (
+            "systemd",
+            (&before.package, &before.packages) != (&after.package, &after.packages),
+        ),
+    ];
+    parts.extend(others.iter().filter(|it| it.1).map(|it| it.0.to_owned()));
+    (parts.len() <= StagedSystem::MAX_DIFFERENCES).then(|| Vec::from_iter(parts))
 }
 
 /// The changes for which NixOS refuses to switch a running system.

@@ -16,7 +16,7 @@ use nico_api::kubernetes_cluster::{Change, MaintenanceScope};
 use nico_api::names::MachineName;
 use nico_cluster_plan::observed::Observed;
 use nico_cluster_plan::plan::inventory::Inventory;
-use nico_cluster_plan::plan::rollout::{Blocker, State};
+use nico_cluster_plan::plan::rollout::{Blocker, Harm, State, harm};
 use nico_cluster_plan::plan::{self, Assessment, Intervals};
 use nico_cluster_plan::role::Role;
 use nico_clusters::report::plan_report::{self, OrderReport};
@@ -41,6 +41,8 @@ pub(crate) struct Member {
 pub(crate) struct Prediction {
     pub(crate) rollout: Rollout,
     pub(crate) drained: BTreeSet<String>,
+    /// For each machine that is updated, the reason why that is not harmless.
+    pub(crate) harms: BTreeMap<String, Option<Harm>>,
     pub(crate) remarks: Vec<String>,
     /// The role in the last step, unless one of its machines has finished.
     open_step: Option<Role>,
@@ -160,7 +162,15 @@ fn run(world: &mut World<'_>, prediction: &mut Prediction) {
         let has_changed = world.perform(plan);
         let events = std::mem::take(&mut world.events);
         if !events.is_empty() {
-            prediction.record(&events, &assess(&before, world.now));
+            let (assessment, strategy) =
+                (assess(&before, world.now), before.cluster.spec.rollout());
+            let begun = assessment.members.iter().filter(|it| {
+                events.contains(&(it.machine.clone(), Event::Activated)) && it.is_on_hold
+            });
+            prediction
+                .harms
+                .extend(begun.map(|it| (it.machine.to_string(), harm(&strategy, it))));
+            prediction.record(&events, &assessment);
         }
         if !has_changed {
             return;

@@ -44,6 +44,7 @@ fn set_strategy(fixture: &mut Fixture, strategy: Value) {
 fn predicted(fixture: &Fixture, changed: &str, version: &str) -> Prediction {
     let expected = fixture.observed.machines.keys().map(|machine| {
         let expected = Expected {
+            differences: None,
             changes: machine.as_str().contains(changed),
             from: Some("1.33.1".to_owned()),
             to: Some(version.to_owned()),

@@ -29,6 +29,8 @@ use nico_cluster_plan::role::Role;
 pub(crate) struct Expected {
     /// Whether the new system differs from the running one.
     pub(crate) changes: bool,
+    /// The parts that differ, if they are known.
+    pub(crate) differences: Option<Vec<String>>,
     /// The Kubernetes version of the running system.
     pub(crate) from: Option<String>,
     /// The Kubernetes version of the new system.

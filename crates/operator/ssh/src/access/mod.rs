@@ -3,8 +3,10 @@
 //! - [`secrets`]: reads credentials, with errors that name Secret and key
 //! - [`pins`]: the host keys that were seen on first use, in the Secret `nio-known-hosts`
 //! - [`jump`]: the same for jump hosts
+//! - [`idle`]: sessions that are used again
 //! - [`manager`]: the one server that manages a host
 
+mod idle;
 mod jump;
 mod manager;
 mod pins;
@@ -34,6 +36,7 @@ use secrets::{Login, Secrets};
 pub struct Access {
     secrets: Secrets,
     pins: Arc<Pins>,
+    idle: Arc<idle::Idle>,
     server: Arc<ServerId>,
     /// Set if the sessions are used to change hosts.
     changes: Option<Fence>,
@@ -61,6 +64,7 @@ impl Access {
             server: Arc::new(ServerId::new(client.clone(), operator_namespace)),
             secrets: Secrets::new(client, allow_cross_namespace),
             changes: None,
+            idle: Arc::default(),
         }
     }
 
@@ -70,6 +74,7 @@ impl Access {
     pub fn for_changes(&self, fence: &Fence) -> Self {
         Self {
             changes: Some(fence.clone()),
+            idle: Arc::default(),
             ..self.clone()
         }
     }
@@ -130,7 +135,8 @@ impl Access {
             },
             other => other?,
         };
-        let session = self.admit(machine, session)?;
+        let mut session = self.admit(machine, session)?;
+        session.machine = Some(idle::key(machine));
         self.pin(machine, session.host_key()).await?;
         self.pin_jump_hosts(machine, &session.jump_host_keys())
             .await?;

@@ -58,6 +58,8 @@ pub struct Session {
     observer: Arc<Observer>,
     /// The session to the jump host, over which this one runs.
     jump: Option<Box<Session>>,
+    /// The UID and the generation of the Machine for which the session was opened.
+    pub(crate) machine: Option<(Option<String>, Option<i64>)>,
 }
 
 /// What a server accepted of the credentials.
@@ -168,6 +170,7 @@ impl Session {
             login_key,
             observer,
             jump: None,
+            machine: None,
         }
     }
 
@@ -309,6 +312,13 @@ impl Session {
         while let Ok(Ok(())) = timeout(patience, self.handle.send_ping()).await {
             sleep(patience).await;
         }
+    }
+
+    pub(crate) async fn responds(&self) -> bool {
+        matches!(
+            timeout(Duration::from_secs(1), self.handle.send_ping()).await,
+            Ok(Ok(()))
+        ) && !self.handle.is_closed()
     }
 
     /// Starts a command and gives its channel, whose messages are for whoever asked.

@@ -52,6 +52,7 @@ use crate::plan::permitted::{blocker, disruption};
 
 pub use crate::plan::permitted::blocker::{Blocked, Blocker, SOAKING, VERIFYING};
 pub use crate::plan::permitted::disruption::Permit;
+pub use crate::plan::permitted::harmless::{Harm, harm};
 pub use crate::plan::permitted::input::RolloutInput;
 pub use crate::plan::permitted::order::Order;
 pub use crate::plan::permitted::stage::Stage;
@@ -112,6 +113,8 @@ pub enum Move {
     Unstage,
     /// Stages the desired revision.
     Stage,
+    /// Accepts a staged revision that changes nothing on the host.
+    Record,
     /// Activates the desired revision, with the health check that follows.
     Activate(HealthCheck, Permit),
     /// Creates a MachineOperation that restarts the machine, with the health check that follows.

@@ -25,6 +25,8 @@ pub struct Host {
     pub(crate) is_unreachable: bool,
     /// Whether the reset system could be staged on the host, and is not.
     pub(crate) lacks_reset: bool,
+    /// Whether the configuration controller is about to record a commit that changes nothing on the host.
+    pub(crate) is_recording: bool,
     /// The trial boot that is running, and whether it has passed.
     pub(crate) trial: Option<(Trial, Option<bool>)>,
     /// The reboot during the last attempt to apply the configuration, and the end of that attempt.
@@ -85,6 +87,14 @@ impl Host {
             trial: view
                 .configuration
                 .and_then(|it| Some((it.status.as_ref()?.trial.clone()?, it.trial_verdict()))),
+            is_recording: view.configuration.is_some_and(|it| {
+                let status = it.status.as_ref().filter(|status| {
+                    status.observed_generation != it.metadata.generation && !it.spec.hold
+                });
+                status
+                    .and_then(|it| it.staged.as_ref())
+                    .is_some_and(|staged| staged.unchanged && staged.commit == it.spec.reference)
+            }),
             is_emptied: view.machine.is_some_and(Mark::is_rejoining),
             is_unreachable: view.machine.is_some_and(|it| !it.is_discoverable()),
             reboot: attempt

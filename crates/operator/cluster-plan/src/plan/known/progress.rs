@@ -3,7 +3,7 @@
 use kube::ResourceExt;
 use nico_api::labels::RESTORED;
 use nico_api::nixos_configuration::conditions::{READY, STALLED};
-use nico_api::nixos_configuration::{Outcome, RebootPolicy, Step};
+use nico_api::nixos_configuration::{ActivationAction, Outcome, RebootPolicy, Step};
 use nico_api::reason::ConfigurationReason as Reason;
 use nico_api::{NixosConfiguration, condition};
 
@@ -40,6 +40,12 @@ pub struct StagedRevision {
     /// Whether the machine already runs this exact system and needs no reboot. Most commits change
     /// nothing on most machines.
     pub is_running: bool,
+    /// Whether the host files are the same too, so that the host need not be contacted.
+    pub is_unchanged: bool,
+    /// Whether the activation is followed by a reboot for an earlier change.
+    pub is_reboot_due: bool,
+    /// The parts that differ from the running system, if they are known.
+    pub differences: Option<Vec<String>>,
 }
 
 /// The status of a NixosConfiguration that is not applied yet.
@@ -136,6 +142,11 @@ pub(crate) fn state_of(existing: &NixosConfiguration, ever_ran: bool) -> Configu
                     && !drift::is_reported(existing)
                     && status.system_path.as_ref() == Some(&staged.system_path),
                 kubernetes_version: staged.kubernetes_version,
+                is_unchanged: staged.unchanged,
+                is_reboot_due,
+                differences: staged
+                    .differences
+                    .filter(|_| existing.spec.activation().action != ActivationAction::Boot),
             },
             None => StagedRevision::default(),
         });

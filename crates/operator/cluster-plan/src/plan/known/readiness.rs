@@ -115,6 +115,7 @@ impl MachineState {
         use ConfigurationState::{Absent, Applied, Behind, New, Removing, Staged, Staging};
         match self.configuration {
             Applied | Staging(_) | Staged(_) => !self.join.is_needed,
+            Behind(_) if self.host.is_recording => !self.join.is_needed,
             Absent | Removing | New(_) | Behind(_) => false,
         }
     }
@@ -327,6 +328,15 @@ impl MachineState {
     pub fn keeps_its_system(&self) -> bool {
         matches!(&self.configuration, ConfigurationState::Staged(staged) if staged.is_running)
             && !self.has_old_token
+    }
+
+    /// Whether the staged revision changes nothing on a machine that is in no change.
+    pub(crate) fn is_unchanged(&self) -> bool {
+        matches!(&self.configuration, ConfigurationState::Staged(it) if it.is_unchanged)
+            && self.keeps_its_system()
+            && self.record.changing_since.is_none()
+            && self.record.previous.is_some()
+            && self.facts.is_serving()
     }
 
     /// Whether the machine's configuration is stalled: it is not retried until something changes.

@@ -15,7 +15,7 @@ use crate::role::Role;
 use super::blocker::{Blocker, after, names};
 use super::cluster::{ClusterState, RolloutNode};
 use super::stage::Stage;
-use super::{join_rules, outage, suspects};
+use super::{harmless, join_rules, outage, suspects};
 
 /// The blockers of a restart, after which the node is expected to return.
 pub(crate) fn blockers(
@@ -142,6 +142,27 @@ fn worker_budget(
         down = cluster
             .that(|it| counts(it) && (it.active.is_some() || !it.machine.facts.is_serving()));
         down.extend(cluster.down_and_unconfigured(Role::Worker, change));
+    }
+    let strategy = cluster.input.strategy;
+    if change == Change::Update && harmless::is_harmless(strategy, machine) {
+        let wave = cluster.that(|it| {
+            counts(it)
+                && it.active == Some(Change::Update)
+                && harmless::is_harmless(strategy, it.machine)
+                && !it.machine.facts.is_down()
+        });
+        // A worker keeps its previous spec from its health check to the end of the rollout.
+        let proven = cluster.that(|it| {
+            counts(it)
+                && it.stage == Stage::Current
+                && it.machine.is_settled()
+                && it.machine.record.previous.is_some()
+        });
+        // That makes waves of 1, 4, 16 and 64.
+        if wave.len() > 3 * proven.len() {
+            return after(Change::Update, wave);
+        }
+        down.retain(|it| wave.iter().all(|other| other.machine != it.machine));
     }
     let down = names(down).filter(|down| down.len() >= limit)?;
     Some(Blocker::MaxUnavailable { down, limit })

@@ -139,6 +139,7 @@ impl World {
                 commit: spec.reference.clone(),
                 system_path: String::new(),
                 kubernetes_version: Some(format!("1.{}.0", commit.minor)),
+                ..StagedSystem::default()
             });
             return Ok(Some((Reason::Staged, false)));
         }

@@ -95,8 +95,9 @@ impl Run<'_> {
             };
             match response {
                 Some(response) if !is_lost => {
-                    session.close().await;
-                    return Ok(response?);
+                    let state = response?;
+                    self.keep(session);
+                    return Ok(state);
                 }
                 _ => session = self.reconnect().await?,
             }

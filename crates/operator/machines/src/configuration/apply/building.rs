@@ -5,13 +5,15 @@ use nico_api::names::StorePath;
 use nico_api::nixos_configuration::Step;
 use nico_api::node_change::NodeChange;
 use nico_boot::Declared;
+use std::collections::HashMap;
+use std::sync::{Mutex, PoisonError};
 
 use super::super::install::Installation;
 use super::super::settings::BuildOn;
 use super::super::workspace::Workspace;
 use super::{Run, StepError};
 use crate::nix::anywhere::layout::Layout;
-use crate::nix::{Evaluated, NixError};
+use crate::nix::{Evaluated, NixError, host};
 
 /// A built system, with the settings that are checked against its host.
 pub(super) struct Built {
@@ -27,13 +29,74 @@ pub(super) struct Built {
     pub(super) boot: Declared,
 }
 
+impl Built {
+    fn on_host(system: StorePath, boot: Declared) -> Self {
+        Self {
+            system,
+            is_on_host: true,
+            deferred: None,
+            disko_script: None,
+            layout: Layout::default(),
+            boot,
+        }
+    }
+}
+
+/// The boot settings of the systems that this process has staged, by the UID of their configuration. They are the only result
+/// of the evaluation that an activation needs.
+#[derive(Default)]
+pub(in super::super) struct Staged(Mutex<HashMap<Option<String>, (StorePath, Declared)>>);
+
+impl Staged {
+    pub(super) fn remember(&self, configuration: &impl ResourceExt, built: &Built) {
+        self.0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(
+                configuration.uid(),
+                (built.system.clone(), built.boot.clone()),
+            );
+    }
+
+    pub(in super::super) fn take(
+        &self,
+        configuration: &impl ResourceExt,
+    ) -> Option<(StorePath, Declared)> {
+        self.0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .remove(&configuration.uid())
+    }
+}
+
 impl Run<'_> {
-    /// Builds the system from its source. If that fails during a node's change, takes the system that the host already
+    /// Takes the staged system, or builds it. If that fails during a node's change, takes the system that the host already
     /// has: the Git server may need this node, or may be what the change has broken.
     pub(super) async fn obtain(
         &mut self,
         installation: &Installation,
     ) -> Result<(Built, Workspace), StepError> {
+        if let Some(system) = self
+            .attempt
+            .staged_system()
+            .filter(|_| *installation == Installation::Skip)
+            && let Some((_, boot)) = self
+                .reconciler
+                .staged
+                .take(self.configuration)
+                .filter(|it| it.0 == system)
+        {
+            self.enter(Step::Copy).await?;
+            let session = self.connect().await?;
+            let is_there = host::has_system(&session, &system).await;
+            self.keep(session);
+            if is_there {
+                return Ok((
+                    Built::on_host(system, boot),
+                    self.reconciler.workspaces.empty()?,
+                ));
+            }
+        }
         let has_begun = NodeChange::without_previous(self.configuration)
             .changing_since
             .is_some();
@@ -45,14 +108,7 @@ impl Run<'_> {
             (Err(error @ (StepError::Mirror(_) | StepError::Nix(_))), Some(system)) => {
                 let reason = error.reason(self.step).as_str();
                 tracing::warn!(%system, reason, "cannot build the system again; using the one on the host");
-                let built = Built {
-                    system,
-                    is_on_host: true,
-                    deferred: None,
-                    disko_script: None,
-                    layout: Layout::default(),
-                    boot: Declared::default(),
-                };
+                let built = Built::on_host(system, Declared::default());
                 Ok((built, self.reconciler.workspaces.empty()?))
             }
             (result, _) => result,
@@ -170,7 +226,7 @@ impl Run<'_> {
                 &self.progress_sender,
             )
             .await?;
-        session.close().await;
+        self.keep(session);
         self.store_build_log(&system, log).await;
         Ok(system)
     }

@@ -39,7 +39,7 @@ impl Run<'_> {
             let session = self.connect().await?;
             let files = &self.attempt.desired.files.host;
             delivery::finalize(&session, files, &self.redactor).await?;
-            session.close().await;
+            self.keep(session);
         }
         // The rollback of a trial boot has to leave its kernel, whatever the previous spec allows.
         let undoes_trial = self.progress.status().trial.is_some()

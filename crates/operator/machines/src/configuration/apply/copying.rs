@@ -5,6 +5,7 @@ use nico_api::condition;
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::StagedSystem;
 use nico_api::nixos_configuration::conditions::ACTIVATED;
+use nico_runtime::events::{Event, EventKind};
 use nico_ssh::{ConnectError, Session};
 
 use super::super::delivery;
@@ -33,12 +34,19 @@ impl Run<'_> {
         workspace: &Workspace,
     ) -> Result<StagedSystem, StepError> {
         let (nix, system) = (&self.reconciler.nix, &built.system);
-        let session = self.connect().await?;
-        let state = host::inspect(&session).await?;
-        self.copy_checked(built, &state, &session, workspace)
-            .await?;
-        session.close().await;
+        let (unchanged, mut differences) = (self.attempt.changes_nothing(system), None);
+        if !unchanged {
+            let session = self.connect().await?;
+            let state = host::inspect(&session).await?;
+            self.copy_checked(built, &state, &session, workspace)
+                .await?;
+            differences = host::differences(&session, system).await;
+            self.keep(session);
+            self.reconciler.staged.remember(self.configuration, built);
+        }
         Ok(StagedSystem {
+            unchanged,
+            differences,
             commit: self.attempt.desired.commit.to_string(),
             system_path: system.to_string(),
             configuration_hash: Some(self.attempt.desired.configuration_hash.clone()),
@@ -118,7 +126,7 @@ impl Run<'_> {
                 || self.has_files(&state)
                 || self.has_equal_files(&session, &state).await?)
         {
-            session.close().await;
+            self.keep(session);
             return Ok(None);
         }
         self.copy_checked(built, &state, &session, workspace)
@@ -142,10 +150,23 @@ impl Run<'_> {
         }
         if !built.is_on_host {
             self.check_store_space(session, system).await?;
-            let destination = self.destination(session, workspace).await?;
+            let destination = Box::pin(self.destination(session, workspace));
             let (nix, progress) = (&self.reconciler.nix, &self.progress_sender);
-            nix.copy(system, &destination, session, &self.redactor, progress)
-                .await?;
+            if let Some(note) =
+                Box::pin(nix.copy(system, destination, session, &self.redactor, progress)).await?
+            {
+                let event = Event {
+                    kind: EventKind::Warning,
+                    reason: "BinaryCacheUnreachable",
+                    action: "Copy",
+                    note,
+                };
+                self.reconciler
+                    .context
+                    .events
+                    .publish(self.configuration, event)
+                    .await;
+            }
         }
         if self.attempt.is_adopted_worker()
             && let Some(unit) = host::control_plane_unit(session, system).await?

@@ -20,6 +20,9 @@ impl Run<'_> {
     pub(super) async fn reporting<T>(&self, work: impl Future<Output = T>) -> T {
         let done = CancellationToken::new();
         let mut updates = self.progress_sender.subscribe();
+        if self.is_quiet() {
+            self.progress_sender.send_replace(None);
+        }
         let work = Box::pin(async {
             let _done = done.drop_guard_ref();
             work.await

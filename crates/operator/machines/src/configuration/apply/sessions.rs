@@ -26,11 +26,11 @@ const ROLLBACK_ALLOWANCE: Duration = Duration::from_secs(60);
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Run<'_> {
-    /// Reads the state of the host over a new connection.
+    /// Reads the state of the host.
     pub(super) async fn inspect_host(&self) -> Result<HostState, StepError> {
         let session = self.connect().await?;
         let state = host::inspect(&session).await?;
-        session.close().await;
+        self.keep(session);
         Ok(state)
     }
 
@@ -49,7 +49,12 @@ impl Run<'_> {
     pub(super) async fn connect(&self) -> Result<Session, ConnectError> {
         let machine = self.machine().await;
         let access = &self.reconciler.access;
-        access.connect(&machine, &Deadlines::default()).await
+        Box::pin(access.resume(&machine, &Deadlines::default())).await
+    }
+
+    /// Leaves a session to the next step.
+    pub(super) fn keep(&self, session: Session) {
+        self.reconciler.access.keep(session);
     }
 
     /// Reads the current Machine, because a configuration can change the host's address and a user
@@ -71,7 +76,8 @@ impl Run<'_> {
         let time_limit = self.attempt.desired.request.confirm_timeout + ROLLBACK_ALLOWANCE;
         let mut failures = 0;
         loop {
-            let error = match self.connect().await {
+            let (machine, deadlines) = (self.machine().await, Deadlines::default());
+            let error = match Box::pin(self.reconciler.access.connect(&machine, &deadlines)).await {
                 Ok(session) => return Ok(session),
                 Err(error) => error,
             };
@@ -100,6 +106,6 @@ impl Run<'_> {
             let machine = self.attempt.machine.name_any();
             tracing::warn!(machine, %error, "cannot remove the attempt's files from the host");
         }
-        session.close().await;
+        self.keep(session);
     }
 }

@@ -100,6 +100,7 @@ mod tests {
                 commit: String::new(),
                 system_path: path("staged"),
                 kubernetes_version: None,
+                ..StagedSystem::default()
             }),
             ..NixosConfigurationStatus::default()
         };

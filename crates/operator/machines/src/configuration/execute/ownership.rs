@@ -89,7 +89,7 @@ pub(super) async fn record(
         let current = api.get(&known.name_any()).await;
         let machine = current.as_ref().unwrap_or(known);
         let deadlines = Deadlines::default();
-        let session = reconciler.access.connect(machine, &deadlines).await;
+        let session = reconciler.access.resume(machine, &deadlines).await;
         let session = session.map_err(|error| chain(&error))?;
         let link = match request.action {
             ActivationAction::Test => "/run/current-system",

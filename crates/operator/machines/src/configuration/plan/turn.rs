@@ -7,8 +7,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::labels::{ADOPTED, CLUSTER, RESTORED, ROLE};
 use nico_api::names::StorePath;
-use nico_api::nixos_configuration::StagedReset;
-use nico_api::nixos_configuration::{Outcome, Step};
+use nico_api::nixos_configuration::{Outcome, StagedReset, Step};
 use nico_api::node_change::NodeChange;
 use nico_api::{Machine, NixosConfiguration};
 
@@ -204,6 +203,32 @@ impl Apply {
             .parse()
             .ok()
             .filter(|_| !desired.request.hold)
+    }
+
+    /// Returns whether only the commit differs from what a cluster's node is known to run, so that its host is left alone.
+    pub(in super::super) fn changes_nothing(&self, system: &StorePath) -> bool {
+        let (status, system) = (self.progress.status(), Some(system.as_str()));
+        matches!(
+            self.permission,
+            Permission::Verify | Permission::Nondisruptive
+        ) && self.progress.is_activated()
+            && status.system_path.as_deref() == system
+            && status.configuration_hash.as_ref() == Some(&self.desired.configuration_hash)
+            && status.applied_commit.as_deref() != Some(self.desired.commit.as_str())
+    }
+
+    /// Returns the staged system that this attempt activates.
+    pub(in super::super) fn staged_system(&self) -> Option<StorePath> {
+        let staged = self.progress.status().staged.as_ref()?;
+        self.stored_system().filter(|it| {
+            it.as_str() == staged.system_path && staged.commit == self.desired.commit.as_str()
+        })
+    }
+
+    /// Returns whether the attempt only records a commit.
+    pub(in super::super) fn only_records(&self) -> bool {
+        self.staged_system()
+            .is_some_and(|it| self.changes_nothing(&it))
     }
 
     /// Returns whether the attempt ends without an activation once [`Self::refusal`] has found nothing.

@@ -12,6 +12,7 @@ impl Progress {
             system_path: self.status.system_path.clone()?,
             configuration_hash: self.status.configuration_hash.clone(),
             kubernetes_version: None,
+            ..StagedSystem::default()
         })
     }
 

@@ -61,10 +61,11 @@ impl World<'_> {
             (ConditionStatus::False, Reason::MachineNotReachable, message)
         } else if spec.hold {
             status.staged = Some(StagedSystem {
-                configuration_hash: None,
+                differences: expected.differences.clone(),
                 commit: spec.reference.clone(),
                 system_path: system_path.clone(),
                 kubernetes_version: expected.to.clone(),
+                ..StagedSystem::default()
             });
             (
                 ConditionStatus::False,

@@ -115,6 +115,13 @@ impl Conversion<'_> {
             Move::UpdateJoinTarget(_) => {
                 Action::UpdateJoinTarget(self.write(self.desired(false)?, self.record()?)?)
             }
+            Move::Record => Action::UpdateConfiguration(self.write(
+                NixosConfigurationSpec {
+                    hold: false,
+                    ..self.current()?
+                },
+                empty(),
+            )?),
             Move::Stage => {
                 let record = NodeChange {
                     failure: None,
@@ -312,7 +319,7 @@ impl Conversion<'_> {
         // Marks a change that gets no drain or health check. The configuration controller refuses it on a drifted host.
         let next = existing.and_then(|it| it.metadata.generation).unwrap_or(0) + 1;
         record.nondisruptive_generation = match self.step {
-            Move::Unstage => Some(next),
+            Move::Unstage | Move::Record => Some(next),
             Move::UpdateJoinTarget(_) => record.changing_since.is_none().then_some(next),
             Move::Activate(check, _) => check.has_passed().then_some(next),
             Move::Renew(_) => stored.nondisruptive_generation,

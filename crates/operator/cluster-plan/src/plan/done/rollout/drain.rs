@@ -10,6 +10,7 @@ use crate::action::Action;
 use crate::observed::{DrainedPod, Node};
 use crate::plan::known::certificates::Urgency;
 use crate::plan::known::readiness::MachineState;
+use crate::plan::permitted::harmless;
 use crate::role::Role;
 
 use super::{Move, Planner};
@@ -19,7 +20,7 @@ use crate::plan::permitted::input::RolloutInput;
 /// The step that starts the drain of a machine; `None` if it needs none.
 ///
 /// A Node that is down is not drained, because no kubelet would stop its Pods. A Node is not drained
-/// either if the update leaves its running system unchanged. A control plane node is drained only if
+/// either if the update is harmless, or leaves its system unchanged. A control plane node is drained only if
 /// another Node can take its Pods.
 pub(super) fn begin(
     input: &RolloutInput<'_>,
@@ -36,8 +37,10 @@ pub(super) fn begin(
         other.name != node.name && other.ready && !other.unschedulable && is_tolerated
     };
     let has_destination = machine.role == Role::Worker || view.nodes.iter().any(takes_pods);
-    let is_spared =
-        change == Change::Update && (machine.keeps_its_system() || !machine.is_verified());
+    let is_spared = change == Change::Update
+        && (machine.keeps_its_system()
+            || harmless::is_harmless(input.strategy, machine)
+            || !machine.is_verified());
     let is_disturbed = !machine.facts.is_down() && !is_spared;
     // If NICO cordoned the Node in an earlier rollout, NICO must still uncordon it afterwards.
     let is_ours = node.drain.as_ref().is_some_and(|drain| drain.cordoned);

@@ -11,11 +11,11 @@ use crate::plan::known::host::ControlPlane::Unchecked;
 use crate::plan::known::readiness::ConfigurationState::{Applied, Staged};
 use crate::plan::known::readiness::MachineState;
 use crate::plan::known::version::Version;
+use crate::plan::permitted::{gates, harmless};
 
 use super::{Move, Planner};
 use crate::plan::permitted::blocker::{Blocker, unreadable};
 use crate::plan::permitted::cluster::{ClusterState, RolloutNode};
-use crate::plan::permitted::gates;
 use crate::plan::permitted::input::RolloutInput;
 
 /// The check that follows the activation of a staged system.
@@ -34,6 +34,7 @@ pub(super) fn check_for(input: &RolloutInput<'_>, machine: &MachineState) -> Hea
     if let (Staged(staged), Some(_)) = (&machine.configuration, input.distribution) {
         check.kubelet_version.clone_from(&staged.kubernetes_version);
     }
+    check.harmless = harmless::is_harmless(input.strategy, machine);
     check.before = baseline::for_update(machine, input.strategy);
     check
 }

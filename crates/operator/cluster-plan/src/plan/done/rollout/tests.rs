@@ -20,6 +20,7 @@ mod staging;
 mod trials;
 mod unknowns;
 mod versions;
+mod waves;
 mod windows;
 
 use std::collections::BTreeMap;
@@ -380,6 +381,7 @@ impl Case {
             Move::ReplaceFirstRevision(_) => "replace revision of",
             Move::Unstage => "unstage",
             Move::Stage => "stage",
+            Move::Record => "record",
             Move::RecordHealth(_) => "record health of",
             Move::RemoveEtcdMember { .. } => "remove a member from",
             Move::Activate(..) => "activate",

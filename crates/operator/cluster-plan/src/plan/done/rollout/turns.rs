@@ -49,10 +49,24 @@ pub(super) fn start(planner: &mut Planner<'_>) -> Option<Result<Order, VersionCh
         input.rollback,
     );
     if let Ok(order) = &order {
+        if record_unchanged(planner) {
+            return Some(Ok(order.clone()));
+        }
         start_role(planner, Role::ControlPlane, order.first);
         start_role(planner, Role::Worker, order.first);
     }
     Some(order)
+}
+
+/// Records the commit for all machines that it does not change. That needs no turn. Returns whether there are any.
+fn record_unchanged(planner: &mut Planner<'_>) -> bool {
+    let unchanged = planner
+        .cluster
+        .that(|it| it.stage == Stage::Staged && it.machine.is_unchanged());
+    for machine in &unchanged {
+        planner.push(machine, Move::Record);
+    }
+    !unchanged.is_empty()
 }
 
 /// Gives the hosts that lack a system after a restore their turn, although no other machine gets one.

@@ -12,9 +12,11 @@ use crate::observed::{OwnedSecret, Source};
 use crate::plan::desired::configuration::JOIN_TOKEN;
 use crate::plan::desired::selection::PlaneSelection;
 use crate::plan::desired::takeover;
+use crate::plan::done::rollout::State;
 use crate::plan::known::etcd::Membership;
 use crate::plan::known::history::last_status;
 use crate::plan::known::listing::list;
+use crate::plan::known::readiness::{ConfigurationState, MachineState};
 use crate::role::Role;
 
 impl Report<'_> {
@@ -70,7 +72,7 @@ impl Report<'_> {
             return ConditionState::new(false, Reason::RemovalNotApproved, message);
         }
         let has_started = self.observed.has_started();
-        if has_started && self.is_changing() {
+        if has_started && self.is_changing() && !self.may_change_nothing() {
             return ConditionState::new(false, rolling_out.reason, &*rolling_out.message);
         }
         let before_start = [selected, source].into_iter().filter(|_| !has_started);
@@ -90,6 +92,34 @@ impl Report<'_> {
                 self.unless_uncertain(kind::READY, all_ready)
             }
         }
+    }
+
+    /// Whether a Ready cluster has only got a new commit, and no system is known to differ.
+    fn may_change_nothing(&self) -> bool {
+        let (cluster, last, rollout) = (
+            &self.observed.cluster,
+            last_status(self.observed),
+            &self.assessment.rollout,
+        );
+        let was_ready =
+            nico_api::condition::find(&last.conditions, kind::READY).is_some_and(|it| {
+                it.status == "True" && it.observed_generation == cluster.metadata.generation
+            });
+        let desired = self
+            .assessment
+            .desired_state
+            .as_ref()
+            .map(|it| it.revision().configuration_hash);
+        let may_be_unchanged = |it: &MachineState| {
+            !it.has_drifted
+                && (it.is_unchanged() || !matches!(it.configuration, ConfigurationState::Staged(_)))
+        };
+        was_ready
+            && cluster.spec.rollout().harmless_changes.is_some()
+            && desired == last.revision.map(|it| it.configuration_hash)
+            && matches!(rollout.state, State::Staging | State::Changing)
+            && rollout.in_progress.is_empty()
+            && self.assessment.members.iter().all(may_be_unchanged)
     }
 
     /// The message for a join token that was deleted along with its copies, but is still in use.

@@ -211,6 +211,7 @@ fn no_machine_joins_with_a_newer_kubernetes_than_the_control_plane() {
         case.members[0].configuration = ConfigurationState::Staged(StagedRevision {
             kubernetes_version: desired.map(ToOwned::to_owned),
             is_running: false,
+            ..StagedRevision::default()
         });
         let node = case.members[0].observed_node.as_mut().unwrap();
         node.kubelet_version = runs.map(ToOwned::to_owned);

@@ -14,6 +14,7 @@ fn member(line: &str) -> MachineState {
         configuration: ConfigurationState::Staged(StagedRevision {
             kubernetes_version: (to != "-").then(|| to.to_owned()),
             is_running: false,
+            ..StagedRevision::default()
         }),
         observed_node: Some(Node {
             kubelet_version: (from != "-").then(|| from.to_owned()),

@@ -1,0 +1,102 @@
+//! Commits that change no system, or nothing that Pods need.
+
+use anyhow::{Context, Result, ensure};
+use nico_api::condition;
+use serde_json::json;
+
+use crate::recovery::cluster::{Cluster, Kind};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_readme_needs_no_host_and_a_motd_no_drain() -> Result<()> {
+    Cluster::run(Kind::SingleK3s, &["w-01", "w-02", "w-03"], push_commits).await
+}
+
+async fn push_commits(cluster: &mut Cluster<'_>) -> Result<()> {
+    cluster
+        .patch(json!({"rollout": {"harmlessChanges": {"units": ["extra.service"]}}}))
+        .await?;
+    cluster.settle("switched on").await?;
+    let (lab, repository) = (&*cluster.lab, cluster.lab.stack.sandbox().repository());
+    let roll_out = async |commit: String| {
+        cluster
+            .wait_for("the commit", async |it| {
+                let ready =
+                    condition::find(&it.conditions, "Ready").filter(|it| it.status == "True");
+                ready
+                    .filter(|_| it.revision.iter().any(|it| it.commit == commit))
+                    .cloned()
+                    .with_context(|| format!("{it:?}"))
+            })
+            .await
+    };
+
+    let status = lab
+        .clusters()
+        .get("home")
+        .await?
+        .status
+        .context("no status")?;
+    cluster.on("w-01", "mount --bind /bin/false /usr/bin/nix-store")?;
+    repository.write("README", "text")?;
+    let ready = roll_out(lab.push("home", "Add a README").await?).await?;
+    ensure!(Some(&ready) == condition::find(&status.conditions, "Ready"));
+    cluster.on("w-01", "umount /usr/bin/nix-store")?;
+
+    let original = repository.read("k3s.nix")?;
+    let add = |text: &str| {
+        repository.write(
+            "k3s.nix",
+            &original.replacen("\nin\n{", &format!("\nin\n{{ {text}"), 1),
+        )
+    };
+    add(r#"etc.motd = "hello";"#)?;
+    let commit = lab.push("home", "Add a motd").await?;
+    roll_out(commit).await?;
+    let attempt = async |name| {
+        lab.configurations()
+            .get(name)
+            .await?
+            .status
+            .and_then(|it| it.last_attempt)
+            .context("no attempt")
+    };
+    let [first, second, third] = [
+        attempt("home-w-01").await?,
+        attempt("home-w-02").await?,
+        attempt("home-w-03").await?,
+    ];
+    ensure!(first.finished_at < second.started_at && third.started_at <= second.finished_at);
+    let drains = async || {
+        anyhow::Ok(
+            lab.kubectl(&["get", "events"])
+                .await?
+                .to_lowercase()
+                .contains("drain"),
+        )
+    };
+    ensure!(!drains().await?);
+
+    for (unit, is_drained) in [("extra", false), ("other", true)] {
+        add(&format!(
+            r#"units."{unit}.service" = {{ wantedBy = [ "multi-user.target" ]; text = "[Service]\nExecStart=/bin/false"; }};"#
+        ))?;
+        let commit = lab.push("home", "Add a unit that fails").await?;
+        cluster
+            .wait_for_notice(&format!(
+                "{} failed to activate on w-01, which was rolled back",
+                &commit[..7]
+            ))
+            .await?;
+        cluster
+            .wait_for("a healthy node", async |it| {
+                it.rollout
+                    .iter()
+                    .all(|it| it.current.is_empty())
+                    .then_some(())
+                    .context("changing")
+            })
+            .await?;
+        ensure!(drains().await? == is_drained && cluster.on("w-02", "cat /etc/motd")? == "hello");
+    }
+    Ok(())
+}
