@@ -1,0 +1,136 @@
+//! Hosts, their Machines and an operator, whose connections are relayed.
+
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use k8s_openapi::NamespaceResourceScope;
+use kube::api::{Patch, PatchParams};
+use kube::runtime::wait::await_condition;
+use kube::{Api, Client, Resource};
+use nico_sandbox::Sandbox;
+use nico_sandbox::stack::Stack;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use tokio::task::block_in_place;
+
+use crate::Arguments;
+use crate::link::Link;
+
+pub struct Lab {
+    pub stack: Stack,
+    pub client: Client,
+    /// The SSH address of each host.
+    pub hosts: BTreeMap<String, SocketAddr>,
+    pub ssh: Link,
+    pub api: Link,
+}
+
+pub trait Kind:
+    Resource<DynamicType = (), Scope = NamespaceResourceScope>
+    + Clone
+    + Debug
+    + DeserializeOwned
+    + Send
+    + 'static
+{
+}
+impl<
+    K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
+        + Clone
+        + Debug
+        + DeserializeOwned
+        + Send
+        + 'static,
+> Kind for K
+{
+}
+
+impl Lab {
+    pub async fn start(arguments: &Arguments) -> Result<Self> {
+        let names = Vec::from_iter((0..arguments.hosts).map(|it| format!("h-{it:03}")));
+        let mut sandbox = Sandbox::create(&nico_bench::spawn::nico(arguments.nico.as_deref())?)?;
+        block_in_place(|| {
+            sandbox.add_hosts(&Vec::from_iter(names.iter().map(String::as_str).zip(11..)))
+        })?;
+        let (gateway, key) = (sandbox.network().gateway(), sandbox.private_key()?);
+        let stack =
+            block_in_place(|| Stack::start(sandbox, &[("NIO_CONFIG_RECONCILE_INTERVAL", "120s")]))?;
+        let crds = json!({"apiVersion": "v1", "kind": "List", "items": Vec::from_iter(nico_api::crds::all().into_iter().map(|it| it.1))});
+        stack
+            .kubectl()
+            .run_with_input(&["create", "-f", "-"], &crds.to_string())
+            .await?;
+        let mut lab = Self {
+            client: stack.client().await?,
+            stack,
+            hosts: BTreeMap::new(),
+            ssh: Link::new(arguments.slow_link),
+            api: Link::default(),
+        };
+
+        let mut kubeconfig: Value = lab
+            .stack
+            .kubectl()
+            .run(&["config", "view", "--raw", "--output=json"])
+            .await?
+            .parse()?;
+        let cluster = &mut kubeconfig["clusters"][0]["cluster"];
+        let server: SocketAddr = cluster["server"]
+            .as_str()
+            .context("no server")?
+            .replace("https://", "")
+            .parse()?;
+        cluster["server"] = json!(format!("https://{}", lab.api.relay(gateway, server).await?));
+        cluster["tls-server-name"] = json!(server.ip());
+        let path = lab.stack.sandbox().directory().join("relayed.kubeconfig");
+        std::fs::write(&path, kubeconfig.to_string())?;
+        lab.stack.set_operator_kubeconfig(path);
+        block_in_place(|| lab.stack.start_operator())?;
+
+        lab.apply::<k8s_openapi::api::core::v1::Secret>(
+            "key",
+            json!({"stringData": {"ssh-privatekey": key}}),
+        )
+        .await?;
+        for host in lab.stack.sandbox().hosts() {
+            let mut address = SocketAddr::from((host.address(), 22));
+            // The nodes of a cluster need their own addresses.
+            if !arguments.cluster {
+                address = lab.ssh.relay(gateway, address).await?;
+            }
+            let spec = json!({"ipAddress": address.ip(), "sshPort": address.port(), "sshKeySecretRef": {"name": "key"}});
+            lab.apply::<nico_api::Machine>(host.name(), json!({"spec": spec}))
+                .await?;
+            lab.hosts.insert(host.name().to_owned(), address);
+        }
+        Ok(lab)
+    }
+
+    pub async fn apply<K: Kind>(&self, name: &str, mut object: Value) -> Result<()> {
+        object["apiVersion"] = json!(K::api_version(&()));
+        object["kind"] = json!(K::kind(&()));
+        object["metadata"]["name"] = json!(name);
+        Api::<K>::default_namespaced(self.client.clone())
+            .patch(name, &PatchParams::apply("bench"), &Patch::Apply(object))
+            .await?;
+        Ok(())
+    }
+
+    pub async fn wait_for<K: Kind>(
+        &self,
+        name: &str,
+        holds: impl Fn(&K) -> Option<bool>,
+    ) -> Result<()> {
+        let api = Api::default_namespaced(self.client.clone());
+        let waiting = await_condition(api, name, |it: Option<&K>| {
+            it.and_then(&holds) == Some(true)
+        });
+        tokio::time::timeout(Duration::from_hours(1), waiting)
+            .await
+            .with_context(|| format!("waited for {name}"))??;
+        Ok(())
+    }
+}

@@ -1,0 +1,65 @@
+//! Measures deployments to sandbox hosts. Needs root, and the binary `nico` beside this one.
+
+mod closure;
+mod lab;
+mod link;
+mod rollout;
+
+use std::path::PathBuf;
+
+use anyhow::{Result, bail};
+use clap::Parser;
+use nico_bench::ending::until_signal;
+use nico_sandbox::tools;
+
+/// Deploy a realistic closure with NICO, with `nix copy` and `ssh`, and with colmena, and print a table.
+#[derive(Parser)]
+struct Arguments {
+    /// Number of hosts.
+    #[arg(long, value_name = "N", default_value_t = 6, value_parser = clap::value_parser!(u8).range(1..=200))]
+    hosts: u8,
+    /// Number of runs, of which the median counts.
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..))]
+    runs: u8,
+    /// Put a link of 100 Mbit/s and 50 ms before the hosts.
+    #[arg(long)]
+    slow_link: bool,
+    /// Replace the whole closure in each run, instead of one line.
+    #[arg(long)]
+    new_closure: bool,
+    /// Measure the rollouts of a README and a motd in a cluster instead.
+    #[arg(long, conflicts_with_all = ["slow_link", "new_closure"])]
+    cluster: bool,
+    /// The binary of colmena 0.5.
+    #[arg(long, env = "NICO_BENCH_COLMENA", value_name = "FILE")]
+    colmena: Option<PathBuf>,
+    /// The binary to measure.
+    #[arg(long, value_name = "FILE")]
+    nico: Option<PathBuf>,
+}
+
+#[expect(clippy::print_stdout, reason = "the table is the result")]
+fn main() -> Result<()> {
+    let arguments = Arguments::parse();
+    if let Err(missing) = tools::check(tools::FOR_CLUSTERS) {
+        bail!("{missing}");
+    }
+    tokio::runtime::Runtime::new()?.block_on(until_signal(async {
+        let lab = lab::Lab::start(&arguments).await?;
+        let table = match arguments.cluster {
+            true => rollout::measure(&lab, &arguments).await?,
+            false => closure::measure(&lab, &arguments).await?,
+        };
+        println!("{table}");
+        Ok(())
+    }))
+}
+
+/// The median of each figure.
+fn medians<const N: usize>(runs: &[[f64; N]]) -> [f64; N] {
+    std::array::from_fn(|index| {
+        let mut values = Vec::from_iter(runs.iter().map(|it| it[index]));
+        values.sort_by(f64::total_cmp);
+        values[values.len() / 2]
+    })
+}

@@ -1,0 +1,81 @@
+//! Rolls commits out to a cluster with the simulated k3s, and with the settings that `nico init` writes.
+
+use std::time::Instant;
+
+use anyhow::{Context, Result};
+use nico_api::KubernetesCluster;
+use nico_api::labels::RECONCILE_AT;
+use nico_bench::process::highest_memory;
+use nico_bench::table::{Against, Table};
+use nico_sandbox::flake::SUBDIRECTORY;
+use serde_json::json;
+
+use crate::lab::Lab;
+use crate::{Arguments, medians};
+
+pub async fn measure(lab: &Lab, arguments: &Arguments) -> Result<Table> {
+    let (repository, mut table) = (lab.stack.sandbox().repository(), Table::default());
+    repository.write("motd", "")?;
+    repository.write(
+        "system.nix",
+        &repository.read("system.nix")?.replace(
+            "files = {",
+            r#"files = { "etc/motd" = builtins.readFile ./motd;"#,
+        ),
+    )?;
+    roll_out(lab).await?;
+    for file in ["README", "motd"] {
+        let mut runs = vec![];
+        for run in 0..arguments.runs {
+            repository.write(file, &run.to_string())?;
+            runs.push(roll_out(lab).await?);
+        }
+        let [seconds, read] = medians(&runs);
+        table.add(format!("{file}: time"), seconds, "s", Against::Nothing);
+        table.add(
+            format!("{file}: read from the API"),
+            read,
+            "MB",
+            Against::Nothing,
+        );
+    }
+    let memory = highest_memory(
+        lab.stack
+            .operator_pid()
+            .context("the operator has stopped")?,
+    )?;
+    table.add(
+        "the operator's peak memory",
+        memory as f64 / 1e6,
+        "MB",
+        Against::AtMost(80.0),
+    );
+    Ok(table)
+}
+
+/// Commits, and returns the seconds and the megabytes until every node has the commit.
+async fn roll_out(lab: &Lab) -> Result<[f64; 2]> {
+    let (repository, names) = (
+        lab.stack.sandbox().repository(),
+        Vec::from_iter(lab.hosts.keys()),
+    );
+    let (commit, (control_plane, workers)) = (
+        repository.commit("Change a file")?,
+        names.split_at(names.len().min(3)),
+    );
+    let cluster = json!({"metadata": {"annotations": {RECONCILE_AT: commit}}, "spec": {
+        "gitRepo": repository.url(), "configurationSubdir": SUBDIRECTORY, "secretDelivery": "Host", "deliverSshKey": false,
+        "controlPlane": {"machines": control_plane}, "dataPlane": {"machines": workers},
+        "rollout": {"reboot": "IfNeeded", "harmlessChanges": {}},
+    }});
+    let (started, [_, read]) = (Instant::now(), lab.api.megabytes().await);
+    lab.apply::<KubernetesCluster>("home", cluster).await?;
+    lab.wait_for("home", |it: &KubernetesCluster| {
+        Some(it.status.as_ref()?.revision.as_ref()?.commit == commit)
+    })
+    .await?;
+    Ok([
+        started.elapsed().as_secs_f64(),
+        lab.api.megabytes().await[1] - read,
+    ])
+}
