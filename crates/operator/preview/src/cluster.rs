@@ -22,6 +22,9 @@ use crate::rollout::{self, Expected, Member};
 use crate::source::{Repository, Sources, uncommitted};
 use crate::system::System;
 
+const NO_DRAIN: &str =
+    "not drained, because draining is off, the node is down, or its Pods have no other node";
+
 /// The state that the previews of all clusters share.
 pub(crate) struct Context<'a> {
     pub(crate) sources: Sources,
@@ -84,11 +87,14 @@ pub(crate) async fn preview(
     for machine in &mut preview.machines {
         machine.drain = prediction.drained.contains(&machine.name);
         let is_enabled = observed.cluster.spec.rollout().harmless_changes.is_some();
-        let remark = prediction.harms.get(&machine.name).map(|harm| match (machine.drain, harm) {
-(_, None) => "not drained, because the change is harmless".to_owned(),
-(true, Some(harm)) => format!("drained, because {harm}"),
-(false, Some(_)) => "not drained, because draining is off, the node is down, or its Pods have no other node".to_owned(),
-});
+        let remark = prediction
+            .harms
+            .get(&machine.name)
+            .map(|harm| match (machine.drain, harm) {
+                (_, None) => "not drained, because the change is harmless".to_owned(),
+                (true, Some(harm)) => format!("drained, because {harm}"),
+                (false, Some(_)) => NO_DRAIN.to_owned(),
+            });
         machine
             .changes
             .remarks
