@@ -5,7 +5,7 @@ mod balancer;
 mod etcd;
 mod manual_changes;
 mod outage;
-mod preview;
+pub(crate) mod preview;
 mod reboots;
 mod restore;
 mod token;

@@ -4,6 +4,7 @@ use anyhow::{Context, Result, ensure};
 use nico_api::condition;
 use serde_json::json;
 
+use crate::etcd_rollouts::preview::plan;
 use crate::recovery::cluster::{Cluster, Kind};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -50,6 +51,17 @@ async fn push_commits(cluster: &mut Cluster<'_>) -> Result<()> {
         )
     };
     add(r#"etc.motd = "hello";"#)?;
+    let predicts = async |reason: &str| {
+        let text = plan(
+            lab,
+            &[&repository.url().replace("file://", "--working-tree=")],
+            3,
+        )
+        .await?;
+        ensure!(text.contains(&format!("Note: {reason}")), "{text}");
+        Ok(())
+    };
+    predicts("not drained, because the change is harmless").await?;
     let commit = lab.push("home", "Add a motd").await?;
     roll_out(commit).await?;
     let attempt = async |name| {
@@ -80,6 +92,9 @@ async fn push_commits(cluster: &mut Cluster<'_>) -> Result<()> {
         add(&format!(
             r#"units."{unit}.service" = {{ wantedBy = [ "multi-user.target" ]; text = "[Service]\nExecStart=/bin/false"; }};"#
         ))?;
+        if is_drained {
+            predicts("drained, because other.service changes").await?;
+        }
         let commit = lab.push("home", "Add a unit that fails").await?;
         cluster
             .wait_for_notice(&format!(

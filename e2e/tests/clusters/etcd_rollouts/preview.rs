@@ -27,7 +27,7 @@ fn repository(lab: &Lab) -> PathBuf {
 }
 
 /// Runs `nico plan` with a Nix store of its own, checks its exit code, and returns its output.
-async fn plan(lab: &Lab, arguments: &[&str], code: i32) -> Result<String> {
+pub(crate) async fn plan(lab: &Lab, arguments: &[&str], code: i32) -> Result<String> {
     let scratch = tempfile::tempdir()?;
     let output = Command::new(nico_binary()?)
         .arg("plan")
