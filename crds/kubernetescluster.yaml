@@ -365,6 +365,14 @@ spec:
                   field is not set.
                 nullable: true
                 type: boolean
+              failureDomainLabel:
+                description: |-
+                  The label of Machines that names their failure domain, such as a rack. New control plane machines are spread over
+                  the domains, workers are disrupted in one domain at a time, and Nodes get the label `topology.kubernetes.io/zone`.
+                maxLength: 317
+                minLength: 1
+                nullable: true
+                type: string
               flux:
                 description: |-
                   The Flux installation that `nico bootstrap` sets up in the cluster. The operator ignores
@@ -441,6 +449,49 @@ spec:
                 - Never
                 - Always
                 type: string
+              notifications:
+                description: The services that receive notifications and commit statuses.
+                items:
+                  description: A service that receives notifications or commit statuses.
+                  properties:
+                    name:
+                      description: Name of the provider.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    secretRef:
+                      description: |-
+                        Secret with the keys `address` and `token`. The address is the URL of the webhook, the topic or the repository.
+                        `slack` needs no token, and for `ntfy` it is optional.
+                      properties:
+                        name:
+                          description: Name of the referenced object, which must be in the same namespace.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    type:
+                      description: "`generic-hmac`, `slack` and `ntfy` receive notifications. `github`, `gitlab` and `forgejo` receive commit statuses."
+                      enum:
+                      - generic-hmac
+                      - slack
+                      - ntfy
+                      - github
+                      - gitlab
+                      - forgejo
+                      type: string
+                  required:
+                  - name
+                  - secretRef
+                  - type
+                  type: object
+                maxItems: 8
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               paused:
                 description: Pauses the rollout. Updates in progress are completed.
                 type: boolean
@@ -846,6 +897,78 @@ spec:
                       before the next node begins.
                     pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
                     type: string
+                  workerGroups:
+                    description: >-
+                      Groups of workers, which are updated in this order. The workers in no group
+                      come last.
+                    items:
+                      description: Workers with their own place in a rollout.
+                      properties:
+                        machineSelector:
+                          description: >-
+                            Label selector for the group's Machines. A worker belongs to the first group
+                            that matches it.
+                          nullable: true
+                          properties:
+                            matchExpressions:
+                              description: Label selector requirements. An object must meet all of them.
+                              items:
+                                properties:
+                                  key:
+                                    description: Label key that the requirement applies to.
+                                    minLength: 1
+                                    type: string
+                                  operator:
+                                    description: Relationship between the label and the values.
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                    type: string
+                                  values:
+                                    description: Values for In and NotIn; empty for Exists and DoesNotExist.
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: Labels that an object must have, each with exactly this value.
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                        maxUnavailable:
+                          description: |-
+                            Maximum number or percentage of the group's workers that are changed or down at the same time. Defaults to
+                            `maxUnavailableWorkers`.
+                          nullable: true
+                          x-kubernetes-int-or-string: true
+                        name:
+                          description: Name of the group.
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                        soakTime:
+                          description: Soak time of each of the group's workers. Defaults to the rollout's `soakTime`.
+                          pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
+                          type: string
+                      required:
+                      - machineSelector
+                      - name
+                      type: object
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
                 type: object
               secretDelivery:
                 default: Flake
@@ -857,6 +980,11 @@ spec:
                 - Flake
                 - Host
                 type: string
+              startupTaint:
+                description: |-
+                  Whether new Nodes register with a taint that keeps Pods away until NICO has applied their Machine's `spec.node`. The
+                  flake receives the taint in `cluster.nix`, so changing this field starts a rollout.
+                type: boolean
             required:
             - controlPlane
             type: object
@@ -944,6 +1072,7 @@ spec:
                       - Remove
                       - Join
                       - Defragment
+                      - Taint
                       type: string
                     gate:
                       description: Name of the gate that the change waits for.

@@ -71,6 +71,47 @@ spec:
                   Puts the machine in maintenance mode. NICO still probes the machine and reports its status,
                   but does not change it or select it for a cluster.
                 type: boolean
+              node:
+                description: |-
+                  Labels, annotations and taints of the machine's Node. NICO keeps them in sync without a rollout, and leaves all
+                  others alone.
+                nullable: true
+                properties:
+                  annotations:
+                    additionalProperties:
+                      type: string
+                    description: Annotations.
+                    type: object
+                  labels:
+                    additionalProperties:
+                      type: string
+                    description: Labels, including roles such as `node-role.kubernetes.io/storage`.
+                    type: object
+                  taints:
+                    description: Taints. A Node is drained before it gets one with the effect `NoExecute`.
+                    items:
+                      description: A taint of a Node.
+                      properties:
+                        effect:
+                          description: Effect on the Pods that do not tolerate the taint.
+                          enum:
+                          - NoSchedule
+                          - PreferNoSchedule
+                          - NoExecute
+                          type: string
+                        key:
+                          description: Key of the taint.
+                          type: string
+                        value:
+                          description: Value of the taint.
+                          type: string
+                      required:
+                      - effect
+                      - key
+                      type: object
+                    maxItems: 64
+                    type: array
+                type: object
               proxyJump:
                 description: |-
                   Jump hosts through which the operator connects to the machine, as with `ssh -J`. The

@@ -124,6 +124,7 @@ enum Command {
     History(clusters::history::Arguments),
     Rollback(clusters::rollback::Arguments),
     Approve(clusters::approve::Arguments),
+    Notify(clusters::notify::Arguments),
     Override(clusters::override_windows::Arguments),
     Restart(clusters::restart::Arguments),
     RotateToken(clusters::rotate_token::Arguments),
@@ -236,6 +237,7 @@ pub fn nico() -> ExitCode {
         Command::History(arguments) => block_on(clusters::history::run(arguments)).map(done),
         Command::Rollback(arguments) => block_on(clusters::rollback::run(arguments)).map(done),
         Command::Approve(arguments) => block_on(clusters::approve::run(arguments)).map(done),
+        Command::Notify(arguments) => block_on(clusters::notify::run(arguments)).map(done),
         Command::Override(arguments) => {
             block_on(clusters::override_windows::run(arguments)).map(done)
         }

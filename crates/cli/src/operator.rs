@@ -252,6 +252,10 @@ async fn control(
         nico_backups::run(context.clone(), arguments.backups()).await;
         Ok(())
     };
+    let notifications = async {
+        nico_notifications::run(context.clone(), sync_directory.is_some()).await;
+        Ok(())
+    };
     let netboot = async {
         if let Some(netboot) = netboot {
             netboot.run(context.clone()).await;
@@ -274,6 +278,7 @@ async fn control(
         async { machines.await.context("the machine controllers failed") },
         async { clusters.await.context("the cluster controller failed") },
         backups,
+        notifications,
         sync,
         netboot,
     )?;

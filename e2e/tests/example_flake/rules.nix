@@ -40,6 +40,9 @@ in
     elem "--tls-san=fd00::10" (config endpoint.cp-02).services.k3s.extraFlags
     && elem "--tls-san=cp-02.lan" (config endpoint.cp-02).services.k3s.extraFlags;
 
+  "a Node registers with the startup taint only if the cluster has one" =
+    (config endpoint.cp-02).services.k3s.nodeTaint == [ "nico.homystack.com/uninitialized:NoSchedule" ]
+    && (config new.cp-02).services.k3s.nodeTaint == [ ];
   "a Node has the name of the Machine" = (config new.cp-02).services.k3s.nodeName == "cp-02";
   "a running kernel gets the new name" =
     (config new.cp-02).boot.kernel.sysctl."kernel.hostname" == "cp-02"

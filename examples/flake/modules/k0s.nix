@@ -65,6 +65,8 @@ let
   flags = [
     ''"--kubelet-extra-args=${toString kubeletFlags}"''
   ]
+  # NICO replaces this taint with those of the Machine.
+  ++ lib.optional (hasNode && cluster ? startupTaint) "--taints=${cluster.startupTaint}:NoSchedule"
   ++ lib.optionals isController (
     [ "--config=/etc/k0s/k0s.yaml" ]
     ++ lib.optional controllersRunPods "--enable-worker --no-taints"

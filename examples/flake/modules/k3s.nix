@@ -26,6 +26,8 @@ in
     # The token is in the flake with `secretDelivery: Flake`, and only on the machine with `Host`.
     tokenFile =
       if builtins.pathExists ../join-token then ../join-token else "/var/lib/nio/files/join-token";
+    # NICO replaces this taint with those of the Machine.
+    nodeTaint = lib.optional (cluster ? startupTaint) "${cluster.startupTaint}:NoSchedule";
     configPath = "/etc/rancher/k3s/config.yaml";
     extraFlags = lib.optionals (node.role == "server") (
       # The names and addresses that clients use to reach this API server.

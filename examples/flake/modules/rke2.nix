@@ -27,6 +27,8 @@ in
     # The token is in the flake with `secretDelivery: Flake`, and only on the machine with `Host`.
     tokenFile =
       if builtins.pathExists ../join-token then ../join-token else "/var/lib/nio/files/join-token";
+    # NICO replaces this taint with those of the Machine.
+    nodeTaint = lib.optional (cluster ? startupTaint) "${cluster.startupTaint}:NoSchedule";
     configPath = "/etc/rancher/rke2/config.yaml";
     extraFlags = lib.optionals isServer (map (name: "--tls-san=${name}") serverNames);
   };

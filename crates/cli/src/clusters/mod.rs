@@ -4,6 +4,7 @@ pub(crate) mod adopt;
 pub(crate) mod approve;
 pub(crate) mod delete;
 pub(crate) mod history;
+pub(crate) mod notify;
 pub(crate) mod override_windows;
 pub(crate) mod pause;
 pub(crate) mod reconcile;

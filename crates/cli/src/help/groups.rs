@@ -27,6 +27,7 @@ pub(crate) const LISTED: &[Group] = &[
             "plan",
             "kubeconfig",
             "health",
+            "notify",
         ],
     },
     Group {

@@ -68,6 +68,15 @@ pub const ORIGINAL_UID: &str = "nio.homystack.com/original-uid";
 /// Label on the Pods with which the health check tests that a node of a workload cluster can start one.
 pub const TEST_POD: &str = "nico.homystack.com/test-pod";
 
+/// Annotation on a Node of a workload cluster: the labels, annotations and taints that NICO has set, as JSON.
+pub const MANAGED_SETTINGS: &str = "nico.homystack.com/managed-settings";
+
+/// Taint with which a Node registers if its cluster has `startupTaint`. NICO replaces it with the declared taints.
+pub const UNINITIALIZED: &str = "nico.homystack.com/uninitialized";
+
+/// Annotation on a KubernetesCluster while `nico notify` runs: the ID of the test notification.
+pub const TEST_NOTIFICATION: &str = "nico.homystack.com/test-notification";
+
 /// Label on a Job in a workload cluster: the gate that it checks.
 pub const GATE: &str = "nico.homystack.com/gate";
 

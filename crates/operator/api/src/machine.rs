@@ -1,6 +1,7 @@
 //! `Machine`: a host that NICO reaches over SSH.
 
 mod facts;
+mod node;
 
 use std::collections::BTreeMap;
 
@@ -15,6 +16,7 @@ use crate::reason::MachineReason;
 use crate::references::{PasswordReference, SecretReference};
 use crate::{condition, labels};
 pub use facts::{Disk, Facts, NixosFacts, OperatingSystem, TrialState, retain_identifying};
+pub use node::{NodeSettings, Taint, TaintEffect};
 
 /// The address and SSH credentials of a host.
 #[derive(CustomResource, KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -119,6 +121,11 @@ pub struct MachineSpec {
     /// but does not change it or select it for a cluster.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub maintenance: bool,
+
+    /// Labels, annotations and taints of the machine's Node. NICO keeps them in sync without a rollout, and leaves all
+    /// others alone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node: Option<Box<NodeSettings>>,
 }
 
 /// An SSH jump host. Its SSH server must allow TCP forwarding (`AllowTcpForwarding`). NICO runs no

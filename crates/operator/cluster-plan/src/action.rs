@@ -2,6 +2,7 @@
 
 mod causes;
 mod description;
+mod node_edit;
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::names::MachineName;
@@ -15,6 +16,7 @@ use crate::role::Role;
 pub use causes::{Cause, Need, NodeRemoval};
 pub use description::Description;
 pub use nico_api::node_change::Failure;
+pub use node_edit::NodeEdit;
 
 /// One idempotent change to the management cluster or the workload cluster.
 #[derive(Clone, Debug, PartialEq)]
@@ -183,6 +185,15 @@ pub enum Action {
         node: String,
         /// Whether to uncordon the Node.
         uncordon: bool,
+    },
+    /// Changes the labels, annotations and taints of a Node.
+    EditNode {
+        /// The machine.
+        machine: MachineName,
+        /// Name of the Node.
+        node: String,
+        /// The changes.
+        edit: NodeEdit,
     },
     /// Deletes a Node from the workload cluster.
     DeleteNode {

@@ -4,6 +4,7 @@
 mod configurations;
 mod drain;
 mod machines;
+mod nodes;
 mod requests;
 mod secrets;
 
@@ -201,6 +202,7 @@ impl<'a> Executor<'a> {
                 uid,
                 ..
             } => self.evict(namespace, name, uid).await,
+            Action::EditNode { node, edit, .. } => self.edit_node(node, edit).await,
             Action::RestoreNode { node, uncordon, .. } => self.restore(node, *uncordon).await,
             Action::DeleteNode { expires, .. } if *expires <= Timestamp::now() => {
                 Err(ExecuteError::PermitExpired)

@@ -153,6 +153,13 @@ impl Reconciler {
                         .await;
                     continue;
                 }
+                // A label that a policy refuses must not stop a rollout.
+                Err(error) if matches!(action, Action::EditNode { .. }) => {
+                    let event =
+                        transitions::warning("NodeEditFailed", nico_runtime::causes::chain(&error));
+                    self.context.events.publish(&observed.cluster, event).await;
+                    continue;
+                }
                 result => result?,
             }
             self.metrics.done(&namespace, &name, action);

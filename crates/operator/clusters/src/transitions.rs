@@ -180,7 +180,7 @@ fn normal(reason: &'static str, note: String) -> Event {
     }
 }
 
-fn warning(reason: &'static str, note: String) -> Event {
+pub(crate) fn warning(reason: &'static str, note: String) -> Event {
     Event {
         kind: EventKind::Warning,
         ..normal(reason, note)

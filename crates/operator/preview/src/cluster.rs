@@ -109,6 +109,7 @@ pub(crate) async fn preview(
             machine.changes.remarks.push(remark.to_owned());
         }
     }
+    preview.nodes = prediction.nodes;
     (preview.rollout, preview.remarks) = (prediction.rollout, prediction.remarks);
     Ok(preview)
 }

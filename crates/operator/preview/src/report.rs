@@ -33,6 +33,9 @@ pub struct ClusterPreview {
     pub manifests: Vec<String>,
     /// The machines, control plane nodes first.
     pub machines: Vec<MachinePreview>,
+    /// The changes to the labels, annotations and taints of Nodes. Empty unless the workload cluster was queried.
+    #[serde(default)]
+    pub nodes: Vec<String>,
     /// The expected rollout.
     pub rollout: Rollout,
     /// Additional notes.
@@ -258,6 +261,7 @@ impl Preview {
             let mut machines = cluster.machines.iter();
             machines.any(|it| it.outcome != Outcome::Unchanged)
                 || !cluster.manifests.is_empty()
+                || !cluster.nodes.is_empty()
                 || !cluster.rollout.blockers.is_empty()
         })
     }

@@ -29,7 +29,12 @@ pub(crate) fn invalid(object: &Value) -> Vec<(String, String)> {
     let names = names.into_iter().filter_map(invalid_name);
     let spec = &object["spec"];
     names
-        .chain(invalid_worker_limit(spec))
+        .chain(invalid_limit(
+            &spec["rollout"]["maxUnavailableWorkers"],
+            "spec.rollout.maxUnavailableWorkers",
+        ))
+        .chain(invalid_groups(spec))
+        .chain(crate::nodes::invalid(spec))
         .chain(invalid_version(spec))
         .chain(invalid_rollout_fields(object))
         .chain(invalid_endpoint(spec))
@@ -79,9 +84,7 @@ fn password_in_url(url: &Value, field: &str) -> Option<(String, String)> {
 }
 
 /// The CRD accepts any integer or string here, and a rollout would silently use a limit of 1.
-fn invalid_worker_limit(spec: &Value) -> Option<(String, String)> {
-    let field = "spec.rollout.maxUnavailableWorkers";
-    let limit = &spec["rollout"]["maxUnavailableWorkers"];
+fn invalid_limit(limit: &Value, field: &str) -> Option<(String, String)> {
     let is_valid = match limit.as_str() {
         Some(text) => text
             .strip_suffix('%')
@@ -93,6 +96,32 @@ fn invalid_worker_limit(spec: &Value) -> Option<(String, String)> {
         printable(&limit.to_string())
     );
     (!is_valid).then_some((field.to_owned(), problem))
+}
+
+fn invalid_groups(spec: &Value) -> impl Iterator<Item = (String, String)> {
+    let groups = spec["rollout"]["workerGroups"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .enumerate();
+    groups.filter_map(|(index, group)| {
+        let path = format!("spec.rollout.workerGroups[{index}]");
+        let mut expressions = group["machineSelector"]["matchExpressions"]
+            .as_array()
+            .into_iter()
+            .flatten();
+        let is_invalid = |it: &Value| {
+            (it["operator"] == "In" || it["operator"] == "NotIn") == it["values"][0].is_null()
+        };
+        if expressions.any(is_invalid) {
+            let field = format!("{path}.machineSelector");
+            return Some((
+                field.clone(),
+                format!("{field} is invalid: In and NotIn need values, and the others take none"),
+            ));
+        }
+        invalid_limit(&group["maxUnavailable"], &format!("{path}.maxUnavailable"))
+    })
 }
 
 fn invalid_version(spec: &Value) -> Option<(String, String)> {

@@ -161,6 +161,19 @@ impl Cluster<'_> {
             .map(drop)
     }
 
+    pub async fn patch_machine(&self, name: &str, patch: Value) -> Result<()> {
+        self.lab
+            .kubectl(&[
+                "patch",
+                "machine",
+                name,
+                "--type=merge",
+                &format!("--patch={patch}"),
+            ])
+            .await
+            .map(drop)
+    }
+
     /// Rolls out a commit that inserts `text` into a file of the flake.
     pub async fn push(&self, file: &str, after: &str, text: &str) -> Result<()> {
         let commit = insert(self.lab.stack.sandbox().repository(), file, after, text)?;

@@ -75,7 +75,16 @@ let
     else
       withLists set
   );
-  final = withLists (merge defaults settings);
+  # NICO replaces this taint with those of the Machine.
+  startup = only (cluster ? startupTaint) {
+    kubelet.registerWithTaints = settings.kubelet.registerWithTaints or [ ] ++ [
+      {
+        key = cluster.startupTaint;
+        effect = "NoSchedule";
+      }
+    ];
+  };
+  final = withLists (merge (merge defaults settings) startup);
 
   kubeadm = kind: fields: fields // { inherit kind; } // { apiVersion = "kubeadm.k8s.io/v1beta4"; };
   patchDirectory.patches.directory = "/etc/kubeadm/patches";

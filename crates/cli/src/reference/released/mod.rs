@@ -138,6 +138,7 @@ fn add_topology(names: &mut BTreeSet<String>) {
         virtual_ip: true,
     };
     let topology = Topology {
+        startup_taint: true,
         endpoint: Some(endpoint),
         ..Topology::default()
     };

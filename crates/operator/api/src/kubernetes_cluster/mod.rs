@@ -3,8 +3,10 @@
 mod causes;
 mod drain;
 mod gates;
+mod groups;
 mod history;
 mod maintenance;
+mod notifications;
 mod protection;
 mod restart;
 mod spec;
@@ -20,8 +22,10 @@ pub use causes::{
 };
 pub use drain::{Drain, DrainTimeoutPolicy, HarmlessChanges, PodSelection};
 pub use gates::{Gate, GateJob, GateObjects};
+pub use groups::WorkerGroup;
 pub use history::{HistoryEntry, HistoryResult, Rollback};
 pub use maintenance::{Day, Maintenance, MaintenanceScope, Override, Window};
+pub use notifications::{Provider, ProviderType};
 pub use protection::PendingRemoval;
 pub use restart::{Before, CertificateStatus, RestartFailure, RestartRequest, RestartStatus};
 pub use spec::{
@@ -34,6 +38,13 @@ pub use status::{
 };
 
 impl KubernetesCluster {
+    /// The failure domain of a machine, if the cluster has domains and the machine has their label.
+    pub fn failure_domain<'a>(&self, machine: &'a crate::Machine) -> Option<&'a str> {
+        machine
+            .label(self.spec.failure_domain_label.as_ref()?)
+            .filter(|it| !it.is_empty())
+    }
+
     /// The override in the annotation [`labels::OVERRIDE`], unless it has ended.
     pub fn active_override(&self, now: Timestamp) -> Option<Override> {
         let request: Override =

@@ -9,7 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use super::drain::{Drain, HarmlessChanges};
 use super::gates::Gate;
+use super::groups::WorkerGroup;
 use super::maintenance::Maintenance;
+use super::notifications::Provider;
 use super::restart::Before;
 use super::status::KubernetesClusterStatus;
 use crate::etcd_backup::BackupPolicy;
@@ -133,6 +135,17 @@ pub struct KubernetesClusterSpec {
     #[x_kube(validation = ("!has(self.count) || self.count == 0 || (has(self.machines) && size(self.machines) > 0) || has(self.machineSelector)", "dataPlane.count requires machines or machineSelector"))]
     #[x_kube(validation = ("!has(self.machineSelector) || (has(self.machines) && size(self.machines) > 0) || has(self.count)", "dataPlane.machineSelector requires count"))]
     pub data_plane: Option<Plane>,
+
+    /// The label of Machines that names their failure domain, such as a rack. New control plane machines are spread over
+    /// the domains, workers are disrupted in one domain at a time, and Nodes get the label `topology.kubernetes.io/zone`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 317))]
+    pub failure_domain_label: Option<String>,
+
+    /// Whether new Nodes register with a taint that keeps Pods away until NICO has applied their Machine's `spec.node`. The
+    /// flake receives the taint in `cluster.nix`, so changing this field starts a rollout.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub startup_taint: bool,
     /// Stable address of the cluster's API server, such as a virtual IP or a load balancer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     // A pattern, because Kubernetes accepts `isIP` in a CRD only from version 1.31.
@@ -179,6 +192,11 @@ pub struct KubernetesClusterSpec {
     /// cluster has maintenance windows, it waits for one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub defragment_etcd: bool,
+
+    /// The services that receive notifications and commit statuses.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 8), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
+    pub notifications: Vec<Provider>,
     /// The Flux installation that `nico bootstrap` sets up in the cluster. The operator ignores
     /// this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -284,6 +302,11 @@ pub struct RolloutStrategy {
     #[serde(default = "default_max_unavailable")]
     #[schemars(schema_with = "crate::schema::number_or_percentage")]
     pub max_unavailable_workers: IntOrString,
+
+    /// Groups of workers, which are updated in this order. The workers in no group come last.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
+    pub worker_groups: Vec<WorkerGroup>,
     /// Settings for draining a node before it is disrupted.
     #[serde(default)]
     pub drain: Drain,
@@ -347,6 +370,7 @@ impl Default for RolloutStrategy {
             min_healthy_time: default_min_healthy_time(),
             exempt_from_health_check: vec![],
             gates: vec![],
+            worker_groups: vec![],
             soak_time: None,
             on_failure: FailurePolicy::default(),
             reboot: RebootPolicy::default(),

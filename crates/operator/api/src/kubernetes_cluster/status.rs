@@ -174,6 +174,8 @@ pub enum Change {
     Join,
     /// The machine's etcd member is defragmented.
     Defragment,
+    /// The machine's Node gets a taint that evicts Pods.
+    Taint,
 }
 
 /// Status of the API server on one control plane node.

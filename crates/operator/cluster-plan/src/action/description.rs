@@ -292,7 +292,8 @@ Self::RetryConfiguration { machine, name, .. } => step(
                 format!("evict Pod {namespace}/{name}"),
                 format!("{machine} is being drained, and nothing blocks the eviction"),
             ),
-            Self::RestoreNode {
+            Self::EditNode { machine, node, edit } => step(Some(machine), format!("update Node {node}"), format!("it {}", edit.describe().join(", "))),
+Self::RestoreNode {
                 machine,
                 node,
                 uncordon,

@@ -1,8 +1,10 @@
 //! The observed state of the workload cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use k8s_openapi::jiff::Timestamp;
+use nico_api::machine::NodeSettings;
 
 use crate::contact::{RECOVERY_GRACE_PERIOD, UNREACHABLE_TIMEOUT};
 
@@ -203,6 +205,8 @@ pub struct Node {
     pub unschedulable: bool,
     /// Whether a taint keeps ordinary Pods away.
     pub is_tainted: bool,
+    /// All labels, annotations and taints.
+    pub settings: Arc<NodeSettings>,
     /// The kubelet's version, such as `v1.31.4+k3s1`.
     pub kubelet_version: Option<String>,
     /// Whether the kubelet reports a container runtime.

@@ -22,3 +22,4 @@ pub(crate) mod restart_rules;
 pub(crate) mod stage;
 pub(crate) mod suspects;
 pub mod window;
+pub(crate) mod worker_rules;

@@ -56,7 +56,9 @@ pub fn is_rollout_in_progress(observed: &Observed, now: Timestamp) -> bool {
         let status = status.and_then(|configuration| configuration.status.as_ref());
         status.is_none_or(|status| status.applied_commit.is_none())
     };
+    let mut blockers = observed.cluster.status.iter().flat_map(|it| &it.blockers);
     observed.configurations.values().any(changes)
+        || blockers.any(|it| it.change == Change::Taint)
         || (observed.inspections.values().flatten()).any(|host| host.needs_join)
         || selection.control_plane.members.iter().any(is_to_join)
         || selection.workers.members.iter().any(is_to_join)

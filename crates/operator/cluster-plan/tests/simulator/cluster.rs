@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
+use std::sync::Arc;
 
 use kube::ResourceExt;
+use nico_api::machine::NodeSettings;
 use nico_api::names::MachineName;
 use nico_api::{KubernetesCluster, NixosConfiguration};
 use nico_cluster_plan::observed::{Drain, DrainedPod, KubeconfigState, Node, OtherCluster};
@@ -64,6 +66,7 @@ pub(crate) struct NodeObject {
     /// The `renewTime` of the Node's Lease.
     pub(crate) renewed_at: i64,
     pub(crate) is_tainted: bool,
+    pub(crate) settings: Arc<NodeSettings>,
     pub(crate) unschedulable: bool,
     pub(crate) is_cordoned_by_user: bool,
     pub(crate) drain: Option<Drain>,
@@ -244,6 +247,7 @@ impl NodeObject {
             message: "kubelet stopped posting status".to_owned(),
             unschedulable: self.unschedulable,
             is_tainted: self.is_tainted,
+            settings: self.settings.clone(),
             kubelet_version: self.minor.map(|minor| format!("v1.{minor}.0")),
             machine_id: Some(self.machine_id.to_string()),
             boot_id: Some(self.boot_id.clone()),

@@ -226,6 +226,12 @@ pub(crate) enum Event {
     },
     DeleteCluster(usize),
     Upkeep(usize, Upkeep),
+    /// All clusters get failure domains.
+    UseRacks,
+    /// The workers with even numbers become a group that goes first.
+    UseCanaries,
+    /// A user declares or removes a `NoExecute` taint.
+    ToggleTaint(usize),
 }
 
 /// The control plane or the data plane (the workers) of a cluster.

@@ -7,12 +7,14 @@
 //! - [`hosts`]: drift, pauses, machine IDs, reinstalled hosts and duplicate Machines
 //! - [`joins`]: joins with credentials
 //! - [`departures`]: leaving machines
+//! - [`domains`]: failure domains
 //! - [`upkeep`]: restarts and certificates
 //! - [`waits`]: maintenance windows and gates
 //! - [`final_state`]: the final state, once the faults have stopped
 
 mod control_planes;
 mod departures;
+mod domains;
 mod final_state;
 mod history;
 mod hosts;
@@ -214,6 +216,7 @@ pub(crate) fn of_plan(
     control_planes::of_plan(world, number, observed, plan)?;
     joins::of_plan(world, number, observed, plan)?;
     upkeep::of_plan(observed, plan)?;
+    domains::of_plan(world, number, observed, plan)?;
     waits::of_plan(world, number, observed, plan)?;
     first_activations(world, number, plan)?;
     drains(observed, plan)?;

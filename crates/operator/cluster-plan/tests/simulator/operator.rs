@@ -287,6 +287,11 @@ impl World {
                     node.unschedulable |= *cordon;
                 }
             }
+            Action::EditNode { machine, edit, .. } => {
+                if let Some(node) = self.clusters[number].nodes.get_mut(machine) {
+                    edit.apply(std::sync::Arc::make_mut(&mut node.settings));
+                }
+            }
             Action::EvictPod { machine, .. } => {
                 self.clusters[number].operator.has_evicted = true;
                 if let Some(node) = self.clusters[number].nodes.get_mut(machine) {
@@ -398,6 +403,7 @@ fn is_for_workload_cluster(action: &Action) -> bool {
         Action::DeleteNode { .. }
             | Action::DeleteEtcdObject { .. }
             | Action::DrainNode { .. }
+            | Action::EditNode { .. }
             | Action::EvictPod { .. }
             | Action::RestoreNode { .. }
     )

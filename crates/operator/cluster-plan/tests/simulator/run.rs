@@ -100,6 +100,12 @@ impl Script {
                     .chain(broken),
             );
         }
+        if seed % 5 == 4 {
+            for place in (30..events.len()).step_by(61) {
+                events.insert(place, Event::ToggleTaint(place));
+            }
+            events.insert(0, Event::UseRacks);
+        }
         let last = ROLLBACK.into_iter().filter(|_| seed.is_multiple_of(25));
         let fails_late = seed % 20 == 1;
         if fails_late {

@@ -3,6 +3,7 @@
 mod credentials;
 mod deletions;
 mod phases;
+mod placement;
 mod rare;
 mod repairs;
 mod upkeep;

@@ -9,6 +9,7 @@ mod kubernetes;
 mod machine_controllers;
 mod manual_changes;
 mod operations;
+mod placement;
 mod upkeep;
 mod waits;
 
@@ -122,7 +123,7 @@ impl World {
         let machine = json!({
             "apiVersion": "nio.homystack.com/v1alpha1", "kind": "Machine",
             "metadata": {"name": name.as_str(), "namespace": "default",
-                "labels": {"pool": "all", "number": number}, "resourceVersion": "0"},
+                "labels": {"pool": "all", "number": number, "rack": (host.number % 3).to_string()}, "resourceVersion": "0"},
             "spec": {"hostname": format!("{name}.lan")},
             "status": {"discoverable": true, "hasConfiguration": false,
                 "hardwareFacts": {"os": {"id": "nixos"}, "system": {"machineId": machine_id}}},

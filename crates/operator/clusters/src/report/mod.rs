@@ -26,6 +26,7 @@ pub mod inventory;
 pub mod lane;
 pub mod machine_state;
 mod members;
+mod nixpkgs;
 pub mod plan_report;
 pub mod read;
 pub mod snapshot;

@@ -103,6 +103,11 @@ impl Snapshot {
     /// Returns a stream that yields a snapshot after every change. The first one is yielded once
     /// each kind has either been listed or failed to list.
     pub fn follow(client: &Client, scope: &Scope) -> impl Stream<Item = Self> + use<> {
+        Self::default().complete(client, scope)
+    }
+
+    /// Like [`Snapshot::follow`], but does not watch the kinds that this snapshot has already.
+    pub fn complete(self, client: &Client, scope: &Scope) -> impl Stream<Item = Self> + use<> {
         let every = watcher::Config::default();
         let clusters_config = match &scope.cluster {
             Some(name) => every.clone().fields(&named(name)),
@@ -126,25 +131,50 @@ impl Snapshot {
         let logs =
             watcher(api(client, scope), every.clone().labels(log::FAILURES)).default_backoff();
         let configurations = watcher(api(client, scope), every).default_backoff();
-        let updates = stream::select_all([
-            clusters.map(Box::new).map(Update::Cluster).boxed(),
-            machines.map(Box::new).map(Update::Machine).boxed(),
-            configurations
-                .map(Box::new)
-                .map(Update::Configuration)
-                .boxed(),
-            leases.map(Box::new).map(Update::Lease).boxed(),
-            syncs.map(Box::new).map(Update::Sync).boxed(),
-            netboot.map(Box::new).map(Update::Netboot).boxed(),
-            logs.map(Box::new).map(Update::Log).boxed(),
-        ]);
-        updates
-            .scan(Self::default(), |snapshot, update| {
-                snapshot.apply(update);
-                let complete = snapshot.is_complete().then(|| snapshot.clone());
-                std::future::ready(Some(complete))
-            })
-            .filter_map(std::future::ready)
+        let watches = [
+            (
+                self.clusters.is_read(),
+                clusters.map(Box::new).map(Update::Cluster).boxed(),
+            ),
+            (
+                self.machines.is_read(),
+                machines.map(Box::new).map(Update::Machine).boxed(),
+            ),
+            (
+                self.configurations.is_read(),
+                configurations
+                    .map(Box::new)
+                    .map(Update::Configuration)
+                    .boxed(),
+            ),
+            (
+                self.leases.is_read(),
+                leases.map(Box::new).map(Update::Lease).boxed(),
+            ),
+            (
+                self.syncs.is_read(),
+                syncs.map(Box::new).map(Update::Sync).boxed(),
+            ),
+            (
+                self.netboot.is_read(),
+                netboot.map(Box::new).map(Update::Netboot).boxed(),
+            ),
+            (
+                self.logs.is_read(),
+                logs.map(Box::new).map(Update::Log).boxed(),
+            ),
+        ];
+        stream::select_all(
+            watches
+                .into_iter()
+                .filter_map(|(is_read, watch)| (!is_read).then_some(watch)),
+        )
+        .scan(self, |snapshot, update| {
+            snapshot.apply(update);
+            let complete = snapshot.is_complete().then(|| snapshot.clone());
+            std::future::ready(Some(complete))
+        })
+        .filter_map(std::future::ready)
     }
 
     fn apply(&mut self, update: Update) {

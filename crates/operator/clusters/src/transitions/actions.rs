@@ -140,6 +140,11 @@ pub fn of_action(action: &Action) -> Option<Event> {
                 failure.message
             ),
         )),
+        Action::EditNode { node, edit, .. } => normal(
+            "NodeEdited",
+            "Update",
+            format!("Node {node} {}", edit.describe().join(", ")),
+        ),
         Action::DrainNode { machine, .. } => normal(
             "NodeDraining",
             "Drain",

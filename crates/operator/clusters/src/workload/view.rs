@@ -8,6 +8,7 @@ use k8s_openapi::api::core::v1::{Node as KubernetesNode, NodeCondition, Secret};
 use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
+use nico_api::machine::NodeSettings;
 
 use nico_distribution::Distribution;
 
@@ -114,6 +115,16 @@ fn summary(node: &KubernetesNode) -> Node {
             .and_then(|status| status.node_info.as_ref())
             .map(|info| info.boot_id.clone())
             .filter(|id| !id.is_empty()),
+        settings: NodeSettings {
+            labels: node.labels().clone(),
+            annotations: node.annotations().clone(),
+            taints: spec
+                .into_iter()
+                .flat_map(|it| it.taints.iter().flatten())
+                .filter_map(|it| serde_json::from_value(serde_json::json!(it)).ok())
+                .collect(),
+        }
+        .into(),
         lease: None,
         is_deleted: node.metadata.deletion_timestamp.is_some(),
         drain: Drain::in_annotations(node.annotations()),

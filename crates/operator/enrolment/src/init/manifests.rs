@@ -29,6 +29,10 @@ const SAFE_DEFAULTS: &str =
   deliverSshKey: false
   # etcd is defragmented when that frees enough space.
   defragmentEtcd: true
+  # A new Node takes no Pods until it has the labels and taints of its Machine.
+  startupTaint: true
+  # Machines with the same value of this label can fail together.
+  failureDomainLabel: topology.kubernetes.io/zone
   # etcd is backed up on this schedule, before each Kubernetes upgrade, and before the cluster is deleted.
   # Until you add `s3`, the backups are lost with the disk of the NICO server.
   backup:

@@ -4,6 +4,7 @@
 //! The checks run in a clone, with placeholders for the secrets. Nothing is built, and hosts are only read.
 
 mod canal;
+mod domains;
 mod findings;
 mod names;
 mod remote;
@@ -95,6 +96,9 @@ pub async fn check(
         cluster.spec.data_plane(),
     ];
     let planes = planes.map(|plane| take_members(&plane, &mut all, &mut report));
+    domains::check(cluster, &planes[0])
+        .into_iter()
+        .for_each(&mut report);
     let mut members = planes.concat();
     names::invalid(&json!(cluster))
         .into_iter()
@@ -263,6 +267,7 @@ fn topology(cluster: &KubernetesCluster, planes: &[Vec<Machine>; 2]) -> String {
         .map(|plane| plane.iter().filter_map(member).collect());
     let topology = Topology {
         cluster: cluster.name_any(),
+        startup_taint: cluster.spec.startup_taint,
         endpoint: cluster.spec.control_plane_endpoint.clone(),
         control_plane,
         workers,

@@ -109,6 +109,7 @@ impl Page {
             self.push(&format!("Waiting: {}", self.quoted(&rollout.waiting)));
         }
         self.list("Manifests", &cluster.manifests);
+        self.list("Nodes", &cluster.nodes);
         self.list("Notes", &remarks(cluster));
         if let Some(order) = &rollout.order {
             self.push(&escape(&sentence(&order.describe())));

@@ -80,7 +80,12 @@ fn summary(cluster: &ClusterPreview) -> String {
     let with = |outcome| count(&|it| it.outcome == outcome);
     let rebooting = |reboot| count(&|it| it.changes.reboot == reboot);
     if with(Outcome::Unchanged) == cluster.machines.len() {
-        return "No machine changes.".to_owned();
+        let subject = if cluster.nodes.is_empty() {
+            "machine"
+        } else {
+            "system"
+        };
+        return format!("No {subject} changes.");
     }
     let parts = [
         (with(Outcome::Error), "with an error"),
@@ -193,6 +198,7 @@ fn step_actions(cluster: &ClusterPreview, step: &Step) -> String {
     let main = match step.change {
         Change::Join => "join",
         Change::Remove => "remove",
+        Change::Taint => "taint",
         Change::Defragment => "defragment",
         Change::Update | Change::Reboot => "activate",
     };

@@ -71,6 +71,7 @@ impl Page {
         self.heading(Tone::Strong, &title);
         self.say("", Tone::Plain, &summary(cluster));
         self.section(Tone::Strong, "Manifests:", &cluster.manifests);
+        self.section(Tone::Strong, "Nodes:", &cluster.nodes);
         let groups = groups(cluster);
         for group in &groups {
             let is_all = groups.len() == 1 && group[0].changes == Default::default();

@@ -14,7 +14,7 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use nico_api::NixosConfigurationSpec;
 use nico_api::kubernetes_cluster::{Change, MaintenanceScope};
 use nico_api::names::MachineName;
-use nico_cluster_plan::observed::Observed;
+use nico_cluster_plan::observed::{Observed, Workload};
 use nico_cluster_plan::plan::inventory::Inventory;
 use nico_cluster_plan::plan::rollout::{Blocker, Harm, State, harm};
 use nico_cluster_plan::plan::{self, Assessment, Intervals};
@@ -44,6 +44,8 @@ pub(crate) struct Prediction {
     /// For each machine that is updated, the reason why that is not harmless.
     pub(crate) harms: BTreeMap<String, Option<Harm>>,
     pub(crate) remarks: Vec<String>,
+    /// The changes to labels, annotations and taints.
+    pub(crate) nodes: Vec<String>,
     /// The role in the last step, unless one of its machines has finished.
     open_step: Option<Role>,
     in_progress: BTreeSet<MachineName>,
@@ -83,6 +85,16 @@ pub(crate) fn predict(
     prediction.remarks.append(&mut world.remarks);
     run(&mut world, &mut prediction);
 
+    if matches!(observed.workload, Workload::Reachable(_)) {
+        let edits = world.edits.iter().flat_map(|(name, it)| {
+            it.describe()
+                .into_iter()
+                .map(move |it| format!("{name} {it}"))
+        });
+        prediction.nodes.extend(edits);
+        prediction.nodes.sort();
+        prediction.nodes.dedup();
+    }
     let (end, rollout) = (assess(&world.observed, world.now), &mut prediction.rollout);
     let outdated = end.members.iter().filter(|it| !it.is_up_to_date());
     let outdated = outdated
@@ -147,7 +159,18 @@ fn delays(observed: &Observed, now: Timestamp) -> Vec<String> {
         MaintenanceScope::All => format!("the rollout has to wait: {}", it.message),
         MaintenanceScope::Reboots => format!("reboots have to wait: {}", it.message),
     });
-    [window, gates, soak].into_iter().flatten().collect()
+    let groups = strategy.worker_groups.iter().map(|it| {
+        Some(format!(
+            "each worker of the group {} has a soak time of {}",
+            it.name,
+            nico_api::duration::format(it.soak_time?)
+        ))
+    });
+    [window, gates, soak]
+        .into_iter()
+        .chain(groups)
+        .flatten()
+        .collect()
 }
 
 fn assess(observed: &Observed, now: Timestamp) -> Assessment {
@@ -193,6 +216,11 @@ impl Prediction {
                     finished.push(machine);
                     continue;
                 }
+                (Event::DrainedForTaint, _) => {
+                    self.nodes
+                        .push(format!("{machine} is drained before its NoExecute taint"));
+                    continue;
+                }
                 (Event::Joined, _) => Change::Join,
                 (_, None) => Change::Remove,
                 (_, Some(_)) => Change::Update,
@@ -200,7 +228,7 @@ impl Prediction {
             match event {
                 Event::Drained => drop(self.drained.insert(machine.to_string())),
                 Event::Joined | Event::Removed => finished.push(machine),
-                Event::Activated | Event::Updated => {}
+                Event::Activated | Event::Updated | Event::DrainedForTaint => {}
             }
             if self.in_progress.insert(machine.clone()) {
                 let role = member.map_or(Role::Worker, |it| it.role);

@@ -247,3 +247,23 @@ fn windows_and_gates_are_mentioned_and_do_not_hide_the_steps() {
         assert!(remarks.contains(part), "{remarks}");
     }
 }
+
+#[test]
+fn changes_to_nodes_are_listed_and_are_no_rollout() {
+    let mut fixture = cluster();
+    let node =
+        json!({"labels": {"disk": "ssd"}, "taints": [{"key": "gpu", "effect": "NoExecute"}]});
+    fixture.change("w-02", |it| {
+        it.spec.node = serde_json::from_value(node).unwrap();
+    });
+    let prediction = predicted(&fixture, "none", "1.33.1");
+    assert_eq!(
+        prediction.nodes,
+        [
+            "w-02 gets the label disk=ssd",
+            "w-02 gets the taint gpu:NoExecute",
+            "w-02 is drained before its NoExecute taint"
+        ]
+    );
+    assert_eq!(prediction.rollout, Rollout::default());
+}

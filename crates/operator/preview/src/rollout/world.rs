@@ -13,7 +13,7 @@ use nico_api::node_change::NodeChange;
 use nico_api::node_change::health_check::Phase;
 use nico_api::reason::BlockerReason;
 use nico_api::{Machine, NixosConfiguration, labels};
-use nico_cluster_plan::action::Action;
+use nico_cluster_plan::action::{Action, NodeEdit};
 use nico_cluster_plan::naming;
 use nico_cluster_plan::observed::{
     Drain, Etcd, KubeconfigState, Node, Observed, OwnedSecret, Published, View, Workload,
@@ -22,6 +22,7 @@ use nico_cluster_plan::plan::Plan;
 use nico_cluster_plan::plan::configuration::without_user_fields;
 use nico_cluster_plan::plan::inventory::Inventory;
 use nico_cluster_plan::plan::readiness::has_run;
+use nico_cluster_plan::plan::rollout::TAINT_DRAIN;
 use nico_cluster_plan::role::Role;
 
 /// The result of evaluating a machine's systems.
@@ -41,6 +42,7 @@ pub(crate) struct Expected {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Event {
     Drained,
+    DrainedForTaint,
     Activated,
     Updated,
     Joined,
@@ -52,6 +54,7 @@ pub(super) struct World<'a> {
     pub(super) now: Timestamp,
     pub(super) events: Vec<(MachineName, Event)>,
     pub(super) remarks: Vec<String>,
+    pub(super) edits: Vec<(MachineName, NodeEdit)>,
     expected: &'a BTreeMap<MachineName, Expected>,
 }
 
@@ -100,10 +103,15 @@ impl<'a> World<'a> {
             now,
             events: Vec::new(),
             remarks: Vec::new(),
+            edits: Vec::new(),
             expected,
         };
         if !matches!(world.observed.workload, Workload::Reachable(_)) {
             world.assume_nodes();
+            // Without the Nodes, every declared setting would look like a change.
+            for machine in world.observed.machines.values_mut() {
+                Arc::make_mut(machine).spec.node = None;
+            }
         }
         world.assume_joins_and_versions();
         if let Some(view) = world.view() {
@@ -244,6 +252,11 @@ impl<'a> World<'a> {
                 attempt,
                 cordon,
             } => {
+                let event = if attempt == TAINT_DRAIN {
+                    Event::DrainedForTaint
+                } else {
+                    Event::Drained
+                };
                 if let Some(view) = self.view() {
                     view.draining.insert(node, vec![]);
                 }
@@ -258,7 +271,7 @@ impl<'a> World<'a> {
                         }),
                     );
                 }
-                self.events.push((machine, Event::Drained));
+                self.events.push((machine, event));
             }
             Action::RestoreNode {
                 machine, uncordon, ..
@@ -267,6 +280,12 @@ impl<'a> World<'a> {
                     node.drain = None;
                     node.unschedulable &= !uncordon;
                 }
+            }
+            Action::EditNode { machine, edit, .. } => {
+                if let Some(node) = self.node(&machine) {
+                    edit.apply(Arc::make_mut(&mut node.settings));
+                }
+                self.edits.push((machine, edit));
             }
             Action::DeleteNode { machine, node, .. } => {
                 if let Some(view) = self.view() {

@@ -14,10 +14,12 @@
 //! - [`plane`]: the members and candidates of one plane
 //! - [`candidates`]: checks whether a machine can be claimed
 //! - [`mismatch`]: replaces members that no longer match the selector
+//! - [`domains`]: spreads machines over failure domains
 //! - [`precedence`]: precedence between clusters
 //! - [`shortage`]: the messages about missing machines
 
 mod candidates;
+mod domains;
 mod mismatch;
 mod plane;
 mod precedence;

@@ -1,7 +1,6 @@
 //! Assesses a cluster: its machines, their state, and the next steps of its rollout.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
@@ -208,7 +207,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         restarts: &restarts,
         strategy: &strategy,
         gates: if skips_gates { &[] } else { &strategy.gates },
-        soak_time: (strategy.soak_time.filter(|_| !skips_gates)).map_or(Duration::ZERO, Into::into),
+        skips_soak: skips_gates,
         closed_window: closed_window.as_ref(),
         attempt: &attempt.hash,
         commit: target.as_ref().map(|it| &*it.commit),
@@ -259,6 +258,7 @@ fn topology_of(observed: &Observed, selection: &Selection) -> Topology {
     };
     Topology {
         cluster: observed.name(),
+        startup_taint: observed.cluster.spec.startup_taint,
         endpoint: observed.cluster.spec.control_plane_endpoint.clone(),
         control_plane: members(&selection.control_plane.members),
         workers: members(&selection.workers.members),

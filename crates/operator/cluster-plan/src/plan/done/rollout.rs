@@ -15,6 +15,7 @@
 //! - [`joining`], [`join_operations`], [`leftovers`], [`reconfigure`]: new machines, and their join targets
 //! - [`membership`], [`defragmenting`]: the changes of etcd
 //! - [`trials`]: the verdict on a system that has booted once
+//! - [`nodes`]: labels, annotations and taints
 //! - [`conversion`]: the action for each [`Move`]
 
 mod blame;
@@ -28,6 +29,7 @@ mod join_operations;
 mod joining;
 mod leftovers;
 mod membership;
+mod nodes;
 mod permits;
 mod phases;
 mod reconfigure;
@@ -43,7 +45,7 @@ use nico_api::node_change::Failure;
 use nico_api::node_change::health_check::HealthCheck;
 use nico_etcd::MemberId;
 
-use crate::action::{Action, NodeRemoval};
+use crate::action::{Action, NodeEdit, NodeRemoval};
 
 use crate::plan::desired::restart::{Need, Outcome};
 use crate::plan::known::disruptive_operation::Operation;
@@ -56,6 +58,7 @@ pub use crate::plan::permitted::harmless::{Harm, harm};
 pub use crate::plan::permitted::input::RolloutInput;
 pub use crate::plan::permitted::order::Order;
 pub use crate::plan::permitted::stage::Stage;
+pub use nodes::TAINT_DRAIN;
 pub use state::State;
 
 use crate::plan::permitted::cluster::ClusterState;
@@ -121,6 +124,8 @@ pub enum Move {
     Restart(Need, HealthCheck, Permit),
     /// Lets a change continue that has outlasted its permit.
     Renew(Permit),
+    /// Gives the machine's Node a taint that evicts Pods.
+    Taint(NodeEdit, Permit),
     /// Approves an operation.
     Approve(Box<Operation>, Permit),
     /// Stores the progress of the health check.
@@ -185,7 +190,9 @@ impl Planner<'_> {
     /// Whether the plan already has a step for the machine, which a second write of its configuration could undo.
     fn has_move(&self, machine: &MachineState) -> bool {
         let mut moves = self.moves.iter();
-        moves.any(|(name, _)| *name == machine.machine)
+        moves.any(|(name, step)| {
+            *name == machine.machine && !matches!(step, Move::Act(Action::EditNode { .. }))
+        })
     }
 
     /// Whether the machine's update has started and is not complete.
@@ -243,6 +250,7 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
     reconfigure::plan(&mut planner);
     joining::plan(&mut planner);
     let restarts = restarts::plan(&mut planner, failure.is_some());
+    nodes::plan(&mut planner);
     update::advance(&mut planner, failure.is_some());
     trials::judge(&mut planner);
     permits::approve(&mut planner);

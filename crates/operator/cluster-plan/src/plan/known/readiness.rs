@@ -6,6 +6,7 @@ use nico_api::node_change::NodeChange;
 use nico_api::NixosConfiguration;
 use nico_api::names::MachineName;
 
+use super::placement::Placement;
 use super::revision::{
     has_deferred_reboot, is_same_revision, may_reboot, references_secret_directly,
 };
@@ -41,6 +42,8 @@ pub struct MachineState {
     pub machine: MachineName,
     /// The machine's role in the cluster.
     pub role: Role,
+    /// The failure domain, the group and the settings of the Node.
+    pub(crate) placement: Placement,
     /// The conclusions from the observations of the machine.
     pub(crate) facts: Facts,
     /// The reason why the machine is leaving the cluster, if it is.
@@ -383,6 +386,10 @@ pub fn machine_state(
     let mut state = MachineState {
         facts: Facts::default(),
         departure: None,
+        placement: view
+            .machine
+            .map(|it| Placement::of(&observed.cluster, it, role))
+            .unwrap_or_default(),
 
         join: JoinState::of(inventory, machine, &node),
         disk: disk::of(inventory, machine, desired, &node),

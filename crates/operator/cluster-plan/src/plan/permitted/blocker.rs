@@ -81,10 +81,11 @@ pub enum Blocker {
     EtcdMemberInUse(MachineName),
     #[error("the Node of its previous installation has to be deleted first")]
     NodeRemains,
-    #[error("{} unavailable, and rollout.maxUnavailableWorkers allows {limit}", are(.down))]
+    #[error("{} unavailable, and {setting} allows {limit}", are(.down))]
     MaxUnavailable {
         down: Vec<MachineName>,
         limit: usize,
+        setting: String,
     },
     #[error(
         "{0} must be updated first to avoid version skew: the desired commit may have a newer Kubernetes version"
@@ -285,6 +286,7 @@ impl fmt::Display for Blocked {
             (Change::Remove, _, true) => write!(out, "removing {machine}"),
             (Change::Remove, _, false) => write!(out, "{machine} cannot leave yet"),
             (Change::Defragment, ..) => write!(out, "{machine} cannot be defragmented yet"),
+            (Change::Taint, ..) => write!(out, "{machine} cannot be tainted yet"),
             (Change::Join, ..) => write!(out, "{machine} cannot join yet"),
         }?;
         write!(out, ": {blocker}")
@@ -301,6 +303,7 @@ fn completion(change: Change) -> &'static str {
         Change::Reboot => "finish restarting",
         Change::Remove => "leave",
         Change::Join => "join",
+        Change::Taint => "be tainted",
         Change::Defragment => "be defragmented",
     }
 }

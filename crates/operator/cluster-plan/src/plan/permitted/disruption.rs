@@ -5,6 +5,7 @@ use nico_api::EtcdRestore;
 use nico_api::kubernetes_cluster::{Change, MaintenanceScope};
 use nico_api::node_change::Kind;
 
+use super::{gates, join_rules, outage, removal_rules, restart_rules, suspects, worker_rules};
 use crate::plan::desired::restart::Need;
 use crate::plan::known::baseline;
 use crate::plan::known::certificates::Urgency;
@@ -15,7 +16,6 @@ use crate::plan::known::readiness::MachineState;
 use super::blocker::{Blocker, after, names, unreadable};
 use super::cluster::{ClusterState, RolloutNode};
 use super::input::RolloutInput;
-use super::{gates, join_rules, outage, removal_rules, restart_rules, suspects};
 
 /// Proof that a disruption has passed the check. It expires, because the cluster's health may change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,6 +72,8 @@ pub(crate) enum Disruption<'a> {
     RemoveMember(&'a Peer),
     /// The machine's etcd member is defragmented.
     Defragment(&'a MachineState),
+    /// The machine's Node gets a taint that evicts Pods.
+    Taint(&'a MachineState),
 }
 
 impl<'a> Disruption<'a> {
@@ -92,6 +94,7 @@ impl<'a> Disruption<'a> {
             // Until then, a renewal repairs nothing.
             Self::Restart { machine, need, .. } if !need.is_requested => return Some(machine),
             Self::Restart { machine, .. } => Some(machine),
+            Self::Taint(machine) => machine.drain().is_none().then_some(machine),
             Self::Remove(machine) => {
                 (machine.drain().is_none() && !cluster.is_leaving_etcd(machine)).then_some(machine)
             }
@@ -244,11 +247,27 @@ pub(crate) fn check(
             blockers
                 .extend((lacks_reset && blockers.is_empty()).then_some(Blocker::ResetNotStaged));
         }
+        Disruption::Taint(machine) => {
+            blockers.extend(restart_rules::operation(cluster, machine, false));
+        }
         Disruption::DeleteNode(machine) => blockers.extend(removal_rules::node(cluster, machine)),
         Disruption::Defragment(machine) => {
             blockers.extend(restart_rules::defragmentation(cluster, machine));
         }
         Disruption::RemoveMember(peer) => blockers.extend(removal_rules::member(cluster, peer)),
+    }
+    if blockers.is_empty()
+        && let Some(worker) = disruption
+            .begins(cluster)
+            .filter(|it| !it.is_control_plane())
+    {
+        let order = matches!(disruption, Disruption::Update(_))
+            .then(|| worker_rules::earlier_groups(cluster, worker));
+        blockers.extend(
+            order
+                .flatten()
+                .or_else(|| worker_rules::elsewhere(cluster, worker)),
+        );
     }
     // Neither a drain nor a health check works without writes.
     if blockers.is_empty() && disruption.begins(cluster).is_some() {

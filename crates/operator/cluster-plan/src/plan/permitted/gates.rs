@@ -45,7 +45,7 @@ pub(crate) fn check_for(
     input: &RolloutInput<'_>,
     machine: &MachineState,
 ) -> Option<Box<GateCheck>> {
-    let is_needed = !input.gates.is_empty() || !input.soak_time.is_zero();
+    let is_needed = !input.gates.is_empty() || !input.soak_time(machine).is_zero();
     // A cluster that has never responded could never pass it.
     (is_needed && machine.facts.is_serving() && input.is_reachable()).then(Box::default)
 }
@@ -90,7 +90,7 @@ pub(crate) fn progress(
     } else {
         let node = node_result(machine);
         match samples(input, &node)
-            .map(|it| gate_check::observe(&mut check, &it, input.soak_time, input.now))
+            .map(|it| gate_check::observe(&mut check, &it, input.soak_time(machine), input.now))
         {
             None | Some(Verdict::Pending) => {}
             Some(Verdict::Passed) => has_passed = true,
@@ -158,7 +158,7 @@ pub(crate) fn after(
         let end = check
             .open_since
             .unwrap_or(input.now)
-            .checked_add(input.soak_time);
+            .checked_add(input.soak_time(machine));
         waits.push(GateWait::Soaking(check.open_since.and(end.ok())));
     }
     let problem = match node_result(machine) {

@@ -54,8 +54,8 @@ pub struct RolloutInput<'a> {
     pub strategy: &'a RolloutStrategy,
     /// The gates, unless a user has overridden them.
     pub gates: &'a [Gate],
-    /// The soak time, unless a user has overridden it.
-    pub soak_time: Duration,
+    /// Whether a user has overridden the soak times.
+    pub skips_soak: bool,
     /// The state of the maintenance windows, if disruptions have to wait for one.
     pub closed_window: Option<&'a window::Closed>,
     /// The hash that identifies this rollout. Failures of other rollouts do not count.
@@ -87,6 +87,16 @@ pub struct RolloutInput<'a> {
 }
 
 impl<'a> RolloutInput<'a> {
+    /// The soak time after a change of the machine.
+    pub(crate) fn soak_time(&self, machine: &MachineState) -> Duration {
+        let group = self.strategy.worker_groups.get(machine.placement.group);
+        let time = group
+            .and_then(|it| it.soak_time)
+            .or(self.strategy.soak_time);
+        time.filter(|_| !self.skips_soak)
+            .map_or(Duration::ZERO, Into::into)
+    }
+
     /// Blocks disruptions while the state of the workload cluster is unknown or stale.
     pub(crate) fn uncertainty(&self) -> Option<Blocker> {
         let cause = self.workload.uncertainty(self.now)?;

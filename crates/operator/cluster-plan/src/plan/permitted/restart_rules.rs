@@ -1,10 +1,10 @@
 //! The rules for restarts. A serving node may go down only while the cluster is known to be healthy without
 //! it. A node that needs repair has to meet fewer conditions.
 
-use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use nico_api::kubernetes_cluster::Change;
 use nico_etcd::{Effect, Quorum};
 
+use super::{join_rules, outage, suspects, worker_rules};
 use crate::plan::known::baseline;
 use crate::plan::known::etcd::{Membership, Peer};
 use crate::plan::known::facts::Repair::{UnverifiedChange, WaitsToJoin};
@@ -15,7 +15,6 @@ use crate::role::Role;
 use super::blocker::{Blocker, after, names};
 use super::cluster::{ClusterState, RolloutNode};
 use super::stage::Stage;
-use super::{harmless, join_rules, outage, suspects};
 
 /// The blockers of a restart, after which the node is expected to return.
 pub(crate) fn blockers(
@@ -33,7 +32,7 @@ pub(crate) fn blockers(
         blockers.extend(after(Change::Update, busy));
     }
     if machine.role == Role::Worker {
-        blockers.extend(worker_budget(cluster, machine, change));
+        blockers.extend(worker_rules::unavailable(cluster, machine, change));
         // A former control plane node may still vote.
         blockers.extend(quorum_at_risk(cluster, machine));
         return blockers;
@@ -124,57 +123,6 @@ fn unknown(cluster: &ClusterState<'_>, machine: &MachineState, change: Change) -
     let is_known = machine.is_registered() || facts.is_member != No && change != Change::Join;
     let waits = facts.is_unseen() && is_known && (input.is_reachable() || change == Change::Reboot);
     waits.then(|| Blocker::StateUnknown(machine.host.problem.clone()))
-}
-
-/// Blocks the restart of a worker once `rollout.maxUnavailableWorkers` is reached. Workers that are down
-/// count against this budget, whatever the cause. Joining machines do not count, because they have never
-/// served. If `machine` itself is down, only restarts in progress count.
-fn worker_budget(
-    cluster: &ClusterState<'_>,
-    machine: &MachineState,
-    change: Change,
-) -> Option<Blocker> {
-    let counts = |it: &RolloutNode<'_>| it.is_beside(machine) && it.stage != Stage::Joining;
-    let limit = &cluster.input.strategy.max_unavailable_workers;
-    let limit = budget(limit, cluster.that(counts).len() + 1);
-    let mut down = cluster.that(|it| counts(it) && it.active.is_some() && !it.is_draining());
-    if machine.facts.is_serving() {
-        down = cluster
-            .that(|it| counts(it) && (it.active.is_some() || !it.machine.facts.is_serving()));
-        down.extend(cluster.down_and_unconfigured(Role::Worker, change));
-    }
-    let strategy = cluster.input.strategy;
-    if change == Change::Update && harmless::is_harmless(strategy, machine) {
-        let wave = cluster.that(|it| {
-            counts(it)
-                && it.active == Some(Change::Update)
-                && harmless::is_harmless(strategy, it.machine)
-                && !it.machine.facts.is_down()
-        });
-        // A worker keeps its previous spec from its health check to the end of the rollout.
-        let proven = cluster.that(|it| {
-            counts(it)
-                && it.stage == Stage::Current
-                && it.machine.is_settled()
-                && it.machine.record.previous.is_some()
-        });
-        // That makes waves of 1, 4, 16 and 64.
-        if wave.len() > 3 * proven.len() {
-            return after(Change::Update, wave);
-        }
-        down.retain(|it| wave.iter().all(|other| other.machine != it.machine));
-    }
-    let down = names(down).filter(|down| down.len() >= limit)?;
-    Some(Blocker::MaxUnavailable { down, limit })
-}
-
-/// The number of workers that may be down at once: at least 1, a percentage rounded down.
-fn budget(limit: &IntOrString, workers: usize) -> usize {
-    let number = match limit {
-        IntOrString::Int(number) => usize::try_from(*number).unwrap_or(1),
-        IntOrString::String(it) => workers * it.trim_end_matches('%').parse().unwrap_or(0) / 100,
-    };
-    number.max(1)
 }
 
 /// A serving control plane node goes down only while all others, and their etcd members, are healthy.
@@ -281,25 +229,4 @@ pub(crate) fn defragmentation(cluster: &ClusterState<'_>, machine: &MachineState
     blockers.extend(cluster.busy(|it| it.machine.is_control_plane()));
     blockers.extend(after(Change::Remove, leaving));
     blockers
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_percentage_is_rounded_down_to_at_least_one() {
-        let text = |text: &str| IntOrString::String(text.to_owned());
-        let table = [
-            (IntOrString::Int(1), 5, 1),
-            (IntOrString::Int(3), 5, 3),
-            (text("10%"), 5, 1),
-            (text("50%"), 5, 2),
-            (text("100%"), 5, 5),
-            (text("25%"), 200, 50),
-        ];
-        for (limit, workers, expected) in table {
-            assert_eq!(budget(&limit, workers), expected, "{limit:?} of {workers}");
-        }
-    }
 }

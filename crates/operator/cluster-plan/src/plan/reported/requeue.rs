@@ -58,7 +58,8 @@ pub(crate) fn requeue_after(
         | BlockerReason::GateClosed => false,
         BlockerReason::GateCheck => true,
         other => {
-            other.class() == BlockerClass::ChangingMembership || blocked.change == Change::Reboot
+            other.class() == BlockerClass::ChangingMembership
+                || matches!(blocked.change, Change::Reboot | Change::Taint)
         }
     };
     let drains = |(_, step): &(_, rollout::Move)| {
@@ -66,7 +67,7 @@ pub(crate) fn requeue_after(
             step,
             rollout::Move::Act(
                 Action::DrainNode { .. } | Action::EvictPod { .. } | Action::RestoreNode { .. }
-            )
+            ) | rollout::Move::Taint(..)
         )
     };
     if assessment.rollout.blocked.iter().any(is_waited_for)

@@ -20,7 +20,7 @@ use crate::world::{World, at};
 const URGENT: i64 = 30 * 86_400 / 4;
 
 /// The machine whose disruption an action begins, and whether it is going to be rebooted.
-fn begins(
+pub(super) fn begins(
     world: &World,
     number: usize,
     observed: &Observed,

@@ -51,6 +51,9 @@ impl World {
             }
             Event::Request(number, type_) => self.request(&self.host_name(number), type_),
             Event::Upkeep(number, event) => self.upkeep(number, event),
+            Event::UseRacks => self.use_racks(),
+            Event::UseCanaries => self.use_canaries(),
+            Event::ToggleTaint(number) => self.toggle_taint(number),
             Event::FailOperation => self.fails_next_operation = true,
             Event::Probe => self.probe_machines(),
             Event::Run { rounds, seconds } => {

@@ -25,7 +25,31 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
         notices.extend(distinct.filter_map(|it| of_blocker(subject, it)));
     }
     notices.extend(of_override(subject));
+    notices.extend(of_taint(subject));
     notices
+}
+
+fn of_taint(subject: &Subject<'_>) -> Option<Notice> {
+    let blocker = subject
+        .report
+        .blockers
+        .iter()
+        .find(|it| it.change == Change::Taint && !explains(it))?;
+    let machine = blocker.machine.clone()?;
+    let is_stuck = blocker.reason == BlockerReason::DrainBlocked.as_str();
+    Some(Notice {
+        level: if is_stuck {
+            Level::Warning
+        } else {
+            Level::Info
+        },
+        reason: blocker.reason.clone(),
+        what: format!("the NoExecute taint of {machine} is waiting"),
+        cause: blocker.cause().to_owned(),
+        machines: vec![machine],
+        next_step: "Let the Node be drained, or remove the taint from its Machine.".to_owned(),
+        ..Notice::default()
+    })
 }
 
 fn of_override(subject: &Subject<'_>) -> Option<Notice> {
@@ -72,6 +96,7 @@ fn of_blocker(subject: &Subject<'_>, blocker: &BlockerStatus) -> Option<Notice> 
         Change::Update | Change::Join => "update",
         Change::Reboot => "restart",
         Change::Remove => "removal",
+        Change::Taint => "taint",
         Change::Defragment => "defragmentation",
     };
     let command = |flag| subject.command("override", &format!("{}{flag}", subject.report.name));

@@ -3,18 +3,16 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use nico_api::condition;
 use nico_api::explanation::Explanation;
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, Phase, conditions as kind};
 use nico_api::reason::ClusterReason;
-use nico_api::{GitSync, KubernetesCluster};
+use nico_api::{GitSync, KubernetesCluster, condition};
 
+use crate::report::{activity, machine_state, nixpkgs};
 use crate::role::Role;
 
-use crate::report::activity;
 use crate::report::explanation::Subject;
 use crate::report::lane::Lane;
-use crate::report::machine_state;
 use crate::report::members::ClusterInputs;
 use crate::report::snapshot::Snapshot;
 
@@ -82,6 +80,11 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster, now: Timestamp) 
         control_plane,
         data_plane,
     };
+    let systems = inputs
+        .configurations
+        .values()
+        .filter_map(|it| it.status.as_ref()?.system_path.as_deref());
+    report.warnings.extend(nixpkgs::warning(systems, now));
     let target = report.target().unwrap_or_default();
     let lanes = report.machines().map(|machine| {
         let configuration = inputs.configurations.get(&*machine.name);

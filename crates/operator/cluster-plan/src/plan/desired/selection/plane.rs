@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use nico_api::kubernetes_cluster::Plane;
 use nico_api::names::MachineName;
 
+use super::{domains, precedence};
 use crate::naming;
 use crate::observed::{KubeconfigState, Observed, Workload};
 use crate::plan::desired::cluster_init::CLUSTER_NIX;
@@ -14,8 +15,6 @@ use crate::plan::known::{etcd, topology};
 use crate::role::Role;
 
 use super::candidates::{Availability, Skipped, check_availability, matching};
-
-use super::precedence;
 
 /// The intermediate selection of one plane.
 pub(super) struct PlaneCandidates {
@@ -57,7 +56,7 @@ impl PlaneCandidates {
     }
 
     /// Moves surplus members to `leaving`, in this order: machines that no longer match the selector,
-    /// machines that were already deselected, unhealthy machines, and the most recently selected ones.
+    /// machines that were already deselected, unhealthy machines, those in a crowded failure domain, and the most recently selected ones.
     /// The first control plane node is always the last to go.
     ///
     /// Before the cluster has started, machines that no longer match leave immediately.
@@ -75,6 +74,7 @@ impl PlaneCandidates {
         }
         let selected = selected(observed, role);
         let is_first = |place: usize| role == Role::ControlPlane && place == 0;
+        let ranks = domains::ranks(observed, self.members.iter());
         let priority = |(place, name): &(usize, MachineName)| {
             let was_selected = selected.iter().any(|selected| selected == name.as_str());
             let works = !inventory.facts(name).needs_repair();
@@ -83,7 +83,7 @@ impl PlaneCandidates {
                 !self.mismatched.contains(name),
                 was_selected,
                 works,
-                std::cmp::Reverse(*place),
+                std::cmp::Reverse((ranks.get(name).copied(), *place)),
             )
         };
         let mut by_priority: Vec<_> = self.members.drain(..).enumerate().collect();
@@ -154,17 +154,7 @@ pub(super) fn examine(
                 .filter(|name| !reserved.contains(name))
                 .filter(|name| !examined.members.contains(name) && !examined.leaving.contains(name))
                 .collect();
-            candidates.sort_by_cached_key(|name| {
-                let machine = &observed.machines[name];
-                let recorded = machine
-                    .status
-                    .as_ref()
-                    .and_then(|it| it.recorded_configuration.as_ref());
-                (
-                    !observed.had_role(machine, role) && !etcd::was_listed(inventory, name),
-                    recorded != Some(&naming::configuration(&observed.name(), name.as_str())),
-                )
-            });
+            candidates.sort_by_cached_key(|name| newness(inventory, role, name));
             // On a new server, a spare that is probed first must not take the place of a running member.
             let is_unprobed = |name: &MachineName| observed.machines[name].status.is_none();
             if observed.cluster.spec.deletion_protection
@@ -220,15 +210,38 @@ pub(super) fn examine(
             Availability::Free if is_stranger && is_outage && role == Role::ControlPlane => {
                 examined.skipped.insert(name, Skipped::Outage);
             }
-            Availability::Free if examined.free.len() < claimable => examined.free.push(name),
-            Availability::Free => {}
+            Availability::Free => examined.free.push(name),
             Availability::Yielding => examined.yielding.push(name),
             Availability::Skipped(why) => {
                 examined.skipped.insert(name, why);
             }
         }
     }
+    if role == Role::ControlPlane && !is_named {
+        let staying = examined
+            .members
+            .iter()
+            .filter(|it| !examined.mismatched.contains(*it));
+        let ranks = domains::ranks(observed, staying.chain(&examined.free));
+        examined
+            .free
+            .sort_by_cached_key(|it| (newness(inventory, role, it), ranks.get(it).copied()));
+    }
+    examined.free.truncate(claimable);
     examined
+}
+
+/// Sorts the machines that have run in the cluster before those that have not.
+fn newness(inventory: &Inventory<'_>, role: Role, name: &MachineName) -> (bool, bool) {
+    let (observed, machine) = (inventory.observed, &inventory.observed.machines[name]);
+    let recorded = machine
+        .status
+        .as_ref()
+        .and_then(|it| it.recorded_configuration.as_ref());
+    (
+        !observed.had_role(machine, role) && !etcd::was_listed(inventory, name),
+        recorded != Some(&naming::configuration(&observed.name(), name.as_str())),
+    )
 }
 
 /// Sorts claimed machines in the order in which they were selected. Those that are not in the status

@@ -232,6 +232,11 @@ impl Conversion<'_> {
                 boot_id: boot_id.clone(),
                 has_passed: matches!(self.step, Move::KeepTrial(_)),
             },
+            Move::Taint(edit, _) => Action::EditNode {
+                machine,
+                node: self.view.node.ok_or(Blocker::Missing("Node"))?.name.clone(),
+                edit: edit.clone(),
+            },
             Move::Act(action) => action.clone(),
         })
     }

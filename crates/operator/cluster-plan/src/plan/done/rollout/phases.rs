@@ -5,18 +5,18 @@
 use nico_api::kubernetes_cluster::Change;
 use nico_api::node_change::Phase;
 
-use crate::action::Action;
+use super::{Move, Planner, departure, drain, health, nodes, restarts, update};
+use crate::action::{Action, NodeEdit};
 use crate::plan::desired::restart::Need;
 use crate::plan::known::certificates::Urgency;
 use crate::plan::known::disruptive_operation::Operation;
 use crate::plan::known::readiness::MachineState;
 use crate::plan::permitted::cluster::RolloutNode;
 
-use super::{Move, Planner, departure, drain, health, restarts, update};
 use crate::plan::permitted::blocker::{Blocker, unreadable};
 use crate::plan::permitted::disruption::{Disruption, Permit};
 use crate::plan::permitted::gates;
-use Task::{Removal, Restart, Running, Update};
+use Task::{Removal, Restart, Running, Taint, Update};
 
 /// A change of one node.
 #[derive(Clone, Copy, Debug)]
@@ -27,6 +27,7 @@ pub(super) enum Task<'a> {
     /// A restart or a reboot with its MachineOperation, which may be a user's.
     Running(&'a MachineState, &'a Operation),
     Removal(&'a MachineState),
+    Taint(&'a MachineState, &'a NodeEdit),
 }
 
 impl<'a> Task<'a> {
@@ -35,6 +36,7 @@ impl<'a> Task<'a> {
             Update(machine) => (machine, Change::Update),
             Restart(machine, _) => (machine, Change::Reboot),
             Running(machine, operation) => (machine, operation.change()),
+            Taint(machine, _) => (machine, Change::Taint),
             Removal(machine) => (machine, Change::Remove),
         }
     }
@@ -67,6 +69,7 @@ fn permit(planner: &mut Planner<'_>, task: Task<'_>) -> Option<Permit> {
         Update(_) => Disruption::Update(machine),
         Restart(..) => Disruption::ResumeRestart(machine),
         Running(_, operation) => Disruption::Operation(machine, operation),
+        Taint(..) => Disruption::Taint(machine),
         Removal(_) => Disruption::Remove(machine),
     };
     planner.permit(machine, change, what)
@@ -76,7 +79,7 @@ fn permit(planner: &mut Planner<'_>, task: Task<'_>) -> Option<Permit> {
 fn reserve(planner: &mut Planner<'_>, task: Task<'_>) {
     let (machine, change) = task.subject();
     planner.cluster.start(machine, change);
-    if let Restart(..) = task {
+    if let Restart(..) | Taint(..) = task {
         planner.cluster.set_restarting(machine);
     }
 }
@@ -88,6 +91,7 @@ pub(super) fn begin(planner: &mut Planner<'_>, task: Task<'_>, permit: Permit) {
     let drained_for = match task {
         Update(_) | Removal(_) => Some(input.attempt),
         Restart(_, need) => (need.urgency < Urgency::Urgent).then_some(&*need.id),
+        Taint(..) => Some(nodes::TAINT_DRAIN),
         Running(..) => None,
     };
     match drained_for.and_then(|id| drain::begin(input, machine, change, id)) {
@@ -124,6 +128,7 @@ fn act(planner: &mut Planner<'_>, task: Task<'_>, permit: Permit) {
         Update(_) => Move::Activate(health::check_for(input, machine), permit),
         Restart(_, need) => restarts::request(input, machine, need, permit),
         Running(_, operation) => Move::Approve(operation.clone().into(), permit),
+        Taint(_, edit) => Move::Taint(edit.clone(), permit),
         Removal(_) => return departure::remove(planner, machine, permit),
     };
     planner.push(machine, step);
@@ -133,7 +138,7 @@ fn act(planner: &mut Planner<'_>, task: Task<'_>, permit: Permit) {
 fn await_host(planner: &mut Planner<'_>, task: Task<'_>) {
     let (machine, change) = task.subject();
     let blocker = match task {
-        Update(_) | Restart(..) => health::blocker(planner.cluster.input, machine),
+        Update(_) | Restart(..) | Taint(..) => health::blocker(planner.cluster.input, machine),
         Running(_, it) => Blocker::Activating(format!("MachineOperation {} is running", it.name)),
         Removal(_) => Blocker::Activating("its configuration is being removed".to_owned()),
     };
@@ -144,7 +149,7 @@ fn await_host(planner: &mut Planner<'_>, task: Task<'_>) {
 fn verify(planner: &mut Planner<'_>, task: Task<'_>) {
     let (input, (machine, change)) = (planner.cluster.input, task.subject());
     let check = match task {
-        Update(_) | Restart(..) => &machine.record.health_check,
+        Update(_) | Restart(..) | Taint(..) => &machine.record.health_check,
         Running(_, operation) => &operation.record.health_check,
         Removal(_) if input.is_reachable() => {
             return planner.block(machine, change, [Blocker::EtcdMemberRemains]);
@@ -162,7 +167,7 @@ fn finish(planner: &mut Planner<'_>, task: Task<'_>) {
     match task {
         Update(machine) => planner.push(machine, Move::Complete),
         // The operation stays, as the record of the outcome.
-        Restart(..) | Running(..) => {}
+        Restart(..) | Running(..) | Taint(..) => {}
         Removal(machine) => departure::release(planner, machine),
     }
 }
@@ -180,7 +185,7 @@ fn undo(planner: &mut Planner<'_>, task: Task<'_>) {
             planner.push(machine, Move::Act(deletion));
         }
         // Until they act, these have only cordoned the Node.
-        Restart(..) | Removal(_) => {}
+        Restart(..) | Removal(_) | Taint(..) => {}
     }
 }
 

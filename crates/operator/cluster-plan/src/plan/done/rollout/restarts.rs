@@ -41,7 +41,7 @@ pub(super) fn plan(planner: &mut Planner<'_>, has_failed_rollout: bool) -> Vec<O
         queue.retain(|(_, need)| !need.is_requested);
     }
     // Control plane nodes have the certificates that the others depend on. The etcd leader is the last of them.
-    queue.sort_by_key(|(machine, need)| {
+    queue.sort_by_key(|&(machine, need)| {
         let is_leader = input.peer_of(machine).is_some_and(|it| it.is_leader);
         let urgency = std::cmp::Reverse(need.urgency);
         let role = (!machine.is_control_plane(), is_leader);
@@ -50,6 +50,7 @@ pub(super) fn plan(planner: &mut Planner<'_>, has_failed_rollout: bool) -> Vec<O
             machine.facts.is_serving(),
             urgency,
             role,
+            machine.placement.key(),
         )
     });
     // The Pods of the next Node need the previous one, which this plan only uncordons.

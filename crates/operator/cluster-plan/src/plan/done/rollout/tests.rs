@@ -14,6 +14,7 @@ mod joining;
 mod order;
 mod outages;
 mod permits;
+mod placement;
 mod removal;
 mod restarts;
 mod staging;
@@ -101,6 +102,7 @@ pub(in crate::plan) fn member(line: &str) -> MachineState {
         machine: name.parse().unwrap(),
         facts: Facts::default(),
         departure: None,
+        placement: Default::default(),
 
         role: match name.starts_with("cp") {
             true => Role::ControlPlane,
@@ -353,7 +355,7 @@ impl Case {
             workload: &self.workload,
             strategy: &self.strategy,
             gates: &self.strategy.gates,
-            soak_time: self.strategy.soak_time.map(Into::into).unwrap_or_default(),
+            skips_soak: false,
             attempt: ATTEMPT,
             is_resolved: true,
             commit: None,
@@ -394,6 +396,8 @@ impl Case {
             Move::RollBack(_, None) => "defer rollback of",
             Move::Renew(_) => "renew permit of",
             Move::Release => "release",
+            Move::Taint(..) => "taint",
+            Move::Act(Action::EditNode { .. }) => "edit",
             Move::Act(Action::WithdrawApproval(_)) => "withdraw approval of",
             Move::RecordFailure(_) => "record failure of",
             Move::Remove(_) => "remove",

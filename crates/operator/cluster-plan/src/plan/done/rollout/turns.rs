@@ -143,7 +143,7 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
     queue.retain(|it| {
         is_turn || it.is_control_plane() && (it.facts.needs_repair() || gates::is_suspect(it))
     });
-    queue.sort_by_key(|machine| {
+    queue.sort_by_key(|&machine| {
         let peer = input.peer_of(machine);
         (
             machine.facts.is_serving(),
@@ -156,6 +156,7 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
             machine.facts.has(ApiServerWorks),
             peer.is_none_or(|peer| peer.problem.is_none()),
             peer.is_some_and(|peer| peer.is_leader),
+            machine.placement.key(),
         )
     });
     for (place, &machine) in queue.iter().enumerate() {

@@ -35,6 +35,7 @@ let
     extraFlags = withDefault (types.either types.str (types.listOf types.str)) [ ];
     nodeIP = maybe types.str;
     nodeName = maybe types.str;
+    nodeTaint = withDefault (types.listOf types.str) [ ];
     serverAddr = withDefault types.str "";
     token = withDefault types.str "";
     tokenFile = maybe types.path;

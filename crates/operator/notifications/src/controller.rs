@@ -1,0 +1,240 @@
+//! Runs one task for each cluster that has providers.
+
+use std::collections::HashMap;
+use std::pin::pin;
+use std::time::Duration;
+
+use futures::StreamExt;
+use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::jiff::Timestamp;
+use kube::core::DeserializeGuard;
+use kube::runtime::{WatchStreamExt, reflector, watcher};
+use kube::{Api, ResourceExt};
+use nico_api::KubernetesCluster;
+use nico_api::git_sync::managed_by;
+use nico_clusters::report::snapshot::{Known, Scope, Snapshot};
+use nico_clusters::report::status::report;
+use nico_runtime::backoff::Backoff;
+use nico_runtime::causes::chain;
+use nico_runtime::context::Context;
+use nico_runtime::events::{Event, EventKind};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, MissedTickBehavior};
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::message::{Kind, Message};
+use crate::outbox::Outbox;
+use crate::response::Failure;
+use crate::topics::Topics;
+use crate::{delivery, store};
+
+/// Slack accepts one message a second.
+const TICK: Duration = Duration::from_secs(1);
+
+/// Runs until the context is shut down. `has_syncs` says whether the API has GitSyncs.
+pub async fn run(context: Context, has_syncs: bool) {
+    let api: Api<DeserializeGuard<KubernetesCluster>> = Api::all(context.client.clone());
+    let (clusters, writer) = reflector::store();
+    let events = watcher(api, watcher::Config::default())
+        .default_backoff()
+        .reflect(writer);
+    let (mut events, mut tasks) = (
+        events.take_until(context.shutdown.cancelled()).boxed(),
+        HashMap::new(),
+    );
+    while events.next().await.is_some() {
+        let mut running = std::mem::take(&mut tasks);
+        for cluster in clusters
+            .state()
+            .iter()
+            .flat_map(|it| &it.0)
+            .filter(|it| !it.spec.notifications.is_empty())
+        {
+            let start = || {
+                AbortOnDropHandle::new(tokio::spawn(Box::pin(
+                    Notifier::new(&context, cluster).run(has_syncs),
+                )))
+            };
+            tasks.insert(
+                cluster.uid(),
+                running.remove(&cluster.uid()).unwrap_or_else(start),
+            );
+        }
+    }
+}
+
+struct Notifier {
+    context: Context,
+    secrets: Api<Secret>,
+    cluster: KubernetesCluster,
+    outbox: Outbox,
+    /// The content of the Secret, once it has been read.
+    stored: Option<Outbox>,
+    providers: HashMap<String, Attempts>,
+    deliveries: JoinSet<(String, Message, Option<Failure>)>,
+}
+
+#[derive(Default)]
+struct Attempts {
+    is_running: bool,
+    failures: u32,
+    not_before: Option<Instant>,
+}
+
+impl Notifier {
+    fn new(context: &Context, cluster: &KubernetesCluster) -> Self {
+        Self {
+            secrets: Api::namespaced(
+                context.client.clone(),
+                &cluster.namespace().unwrap_or_default(),
+            ),
+            context: context.clone(),
+            cluster: cluster.clone(),
+            outbox: Outbox::default(),
+            stored: None,
+            providers: HashMap::new(),
+            deliveries: JoinSet::new(),
+        }
+    }
+
+    async fn run(mut self, has_syncs: bool) {
+        let unwatched = Snapshot {
+            leases: Known::of([]),
+            netboot: Known::of([]),
+            logs: Known::of([]),
+            syncs: if has_syncs {
+                Known::default()
+            } else {
+                Known::of([])
+            },
+            ..Snapshot::default()
+        };
+        let scope = Scope {
+            namespace: self.cluster.namespace(),
+            cluster: Some(self.cluster.name_any()),
+        };
+        let mut snapshots = pin!(unwatched.complete(&self.context.client, &scope));
+        let (mut changed, mut topics, mut ticks) = (None, None, tokio::time::interval(TICK));
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            let result = tokio::select! {
+                Some(snapshot) = snapshots.next() => {
+                    changed = Some(snapshot);
+                    continue;
+                }
+                Some(Ok((name, message, failure))) = self.deliveries.join_next() => {
+                    self.settle(name, &message, failure).await
+                }
+                _ = ticks.tick() => {
+                    topics = changed.take().and_then(|it| self.read(&it)).or(topics);
+                    let Some(topics) = &topics else { continue };
+                    self.advance(topics).await
+                }
+            };
+            if let Err(error) = result {
+                tracing::warn!(
+                    cluster = self.cluster.name_any(),
+                    error = chain(&error),
+                    "cannot store notifications"
+                );
+                ticks.reset_after(TICK * 10);
+            }
+        }
+    }
+
+    fn read(&mut self, snapshot: &Snapshot) -> Option<Topics> {
+        let is_whole = snapshot.machines.is_read() && snapshot.configurations.is_read();
+        self.cluster = snapshot
+            .clusters
+            .iter()
+            .find(|it| is_whole && it.uid() == self.cluster.uid())?
+            .clone();
+        let report = report(snapshot, Timestamp::now()).clusters.pop()?;
+        let sync = managed_by(&self.cluster.metadata)
+            .and_then(|it| snapshot.syncs.get(&report.namespace, it));
+        Some(Topics::of(&self.cluster, &report, sync))
+    }
+
+    /// A message is stored before it is sent, and removed afterwards, so a restart can repeat it but not lose it.
+    async fn advance(&mut self, topics: &Topics) -> kube::Result<()> {
+        if self.stored.is_none() {
+            self.outbox = store::load(&self.secrets, &self.cluster).await?;
+            self.stored = Some(self.outbox.clone());
+        }
+        self.outbox
+            .update(topics, &self.cluster.spec.notifications, Timestamp::now());
+        self.save().await?;
+        for provider in self.cluster.spec.notifications.clone() {
+            let attempts = self.providers.entry(provider.name.clone()).or_default();
+            let is_due = |it: &&Message| {
+                !attempts.is_running
+                    && (it.event == Kind::Test || attempts.not_before <= Some(Instant::now()))
+            };
+            let Some(message) = self.outbox.next(&provider.name).filter(is_due).cloned() else {
+                continue;
+            };
+            attempts.is_running = true;
+            let cluster = format!(
+                "{}/{}",
+                self.cluster.namespace().unwrap_or_default(),
+                self.cluster.name_any()
+            );
+            let secrets = self.secrets.clone();
+            self.deliveries.spawn(async move {
+                let result = delivery::send(
+                    &secrets,
+                    &provider,
+                    cluster.trim_start_matches("default/"),
+                    &message,
+                )
+                .await;
+                (provider.name, message, result.err())
+            });
+        }
+        Ok(())
+    }
+
+    async fn settle(
+        &mut self,
+        provider: String,
+        message: &Message,
+        failure: Option<Failure>,
+    ) -> kube::Result<()> {
+        self.outbox.settle(&provider, message, failure.as_ref());
+        let failures = self
+            .providers
+            .remove(&provider)
+            .unwrap_or_default()
+            .failures
+            + 1;
+        if let Some(Failure { cause, retry_after }) = failure {
+            let note = format!("cannot notify {provider}: {cause}");
+            let event = Event {
+                kind: EventKind::Warning,
+                reason: "NotificationFailed",
+                action: "Notify",
+                note,
+            };
+            self.context.events.publish(&self.cluster, event).await;
+            let not_before = retry_after
+                .map(|it| Instant::now() + it.max(Backoff::RECONCILE.delay(failures, 1.0)));
+            self.providers.insert(
+                provider,
+                Attempts {
+                    is_running: false,
+                    failures,
+                    not_before,
+                },
+            );
+        }
+        self.save().await
+    }
+
+    async fn save(&mut self) -> kube::Result<()> {
+        if self.stored.as_ref() != Some(&self.outbox) {
+            store::save(&self.secrets, &self.cluster, &self.outbox).await?;
+            self.stored = Some(self.outbox.clone());
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,52 @@
+//! Sends one message to one provider.
+
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::jiff::Timestamp;
+use kube::Api;
+use nico_api::kubernetes_cluster::Provider;
+use nico_runtime::causes::chain;
+
+use crate::message::Message;
+use crate::request::{self, Endpoint};
+use crate::response::{self, Failure};
+
+const TIMEOUT: Duration = Duration::from_secs(15);
+
+pub(crate) async fn send(
+    secrets: &Api<Secret>,
+    provider: &Provider,
+    cluster: &str,
+    message: &Message,
+) -> Result<(), Failure> {
+    let name = &provider.secret_ref.name;
+    let secret = secrets.get_opt(name).await.map_err(|it| chain(&it))?;
+    let data = secret
+        .ok_or_else(|| format!("Secret {name} does not exist"))?
+        .data
+        .unwrap_or_default();
+    let [address, token] = ["address", "token"].map(|key| {
+        let text = data
+            .get(key)
+            .map(|it| String::from_utf8_lossy(&it.0))
+            .unwrap_or_default();
+        text.trim_start_matches('\u{feff}').trim().to_owned()
+    });
+    let endpoint = Endpoint {
+        kind: provider.type_,
+        address,
+        token,
+    };
+    let request = request::build(&endpoint, cluster, message).map_err(str::to_owned)?;
+    let environment = std::env::vars_os()
+        .filter_map(|(key, value)| key.into_string().ok().zip(value.into_string().ok()))
+        .collect();
+    let client = nico_http::Client::new(environment, TIMEOUT);
+    match client.send(request, 1 << 20).await {
+        Ok(response) => response::judge(&endpoint, &response, Timestamp::now()),
+        // The provider has accepted the message, and only the rest of its response is missing.
+        Err(nico_http::Error::TooLarge | nico_http::Error::Truncated(_)) => Ok(()),
+        Err(error) => Err(response::redact(&endpoint, &error.to_string()).into()),
+    }
+}

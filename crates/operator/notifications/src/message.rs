@@ -1,0 +1,77 @@
+//! A notification or a commit status.
+
+use k8s_openapi::jiff::Timestamp;
+use nico_api::explanation::{Level, Notice};
+use nico_api::kubernetes_cluster::ProviderType;
+use nico_terminal::text::{abridge, printable};
+use serde::{Deserialize, Serialize};
+
+/// The subject of a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Kind {
+    RolloutFinished,
+    RolloutFailed,
+    RolloutStuck,
+    HostDown,
+    HostBack,
+    ClusterDown,
+    ClusterBack,
+    BackupFailed,
+    ApprovalAwaited,
+    Problem,
+    Test,
+    Status(CommitState),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum CommitState {
+    Pending,
+    Success,
+    Failure,
+    Superseded,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Message {
+    pub(crate) event: Kind,
+    pub(crate) severity: Level,
+    /// The same in every attempt to deliver the message.
+    pub(crate) id: String,
+    pub(crate) timestamp: Timestamp,
+    pub(crate) what: String,
+    pub(crate) cause: String,
+    pub(crate) next_step: String,
+    pub(crate) commit: Option<String>,
+    pub(crate) machines: Vec<String>,
+}
+
+impl Message {
+    /// Logs and details stay behind, because more people can read a channel than the cluster.
+    pub(crate) fn of(event: Kind, notice: &Notice) -> Self {
+        let text = |text, bytes| abridge(printable(text), bytes);
+        Self {
+            event,
+            severity: notice.level,
+            id: String::new(),
+            timestamp: Timestamp::UNIX_EPOCH,
+            what: text(&notice.what, 200),
+            cause: text(&notice.cause, 800),
+            next_step: text(&notice.next_step, 400),
+            commit: notice.commit.clone(),
+            machines: notice.machines.iter().take(20).cloned().collect(),
+        }
+    }
+
+    pub(crate) fn is_for(&self, provider: ProviderType) -> bool {
+        let is_forge = matches!(
+            provider,
+            ProviderType::Github | ProviderType::Gitlab | ProviderType::Forgejo
+        );
+        self.event == Kind::Test || is_forge == self.is_status()
+    }
+
+    pub(crate) fn is_status(&self) -> bool {
+        matches!(self.event, Kind::Status(_))
+    }
+}

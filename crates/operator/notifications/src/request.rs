@@ -1,0 +1,292 @@
+//! The request for each type of provider. The text of a message appears only in a JSON body.
+
+use http::header::{AUTHORIZATION, CONTENT_TYPE};
+use http::{Request, Uri};
+use nico_api::explanation::Level;
+use nico_api::kubernetes_cluster::ProviderType::{
+    self, Forgejo, GenericHmac, Github, Gitlab, Ntfy, Slack,
+};
+use ring::hmac;
+use serde_json::{Value, json};
+
+use crate::message::{CommitState, Kind, Message};
+
+/// A provider with the content of its Secret.
+pub(crate) struct Endpoint {
+    pub(crate) kind: ProviderType,
+    pub(crate) address: String,
+    /// Empty if there is none.
+    pub(crate) token: String,
+}
+
+/// Builds the request for a message about `cluster`. An error quotes nothing from the Secret.
+pub(crate) fn build(
+    endpoint: &Endpoint,
+    cluster: &str,
+    message: &Message,
+) -> Result<Request<String>, &'static str> {
+    let Endpoint {
+        kind,
+        address,
+        token,
+    } = endpoint;
+    let url = address.parse::<Uri>().unwrap_or_default();
+    let origin = match (url.scheme_str(), url.authority()) {
+        (Some(scheme @ ("http" | "https")), Some(host)) if !host.as_str().contains('@') => {
+            format!("{scheme}://{host}")
+        }
+        _ => return Err("the Secret's `address` must be an HTTP or HTTPS URL without a user name"),
+    };
+    if token.is_empty() && !matches!(kind, Slack | Ntfy) {
+        return Err("the Secret has no `token`");
+    }
+    let (path, title) = (
+        url.path().trim_end_matches('/'),
+        format!("{cluster}: {}", message.what),
+    );
+    let text = format!("{}\n{}", message.cause, message.next_step)
+        .trim()
+        .to_owned();
+    let (url, body) = match kind {
+        GenericHmac => {
+            let mut body = json!(message);
+            body["cluster"] = json!(cluster);
+            (address.clone(), body)
+        }
+        // Discord's compatible endpoint has the lowest limit.
+        Slack => (
+            address.clone(),
+            json!({"text": limited(&inert(&format!("{title}\n{text}")), 2000), "unfurl_links": false}),
+        ),
+        Ntfy => {
+            let (root, topic) = path
+                .rsplit_once('/')
+                .ok_or("the Secret's `address` must end with a topic")?;
+            let priority = match message.severity {
+                Level::Info => 2,
+                Level::Warning => 3,
+                Level::Error => 4,
+            };
+            let query = url.query().map(|it| format!("?{it}")).unwrap_or_default();
+            let text = if text.is_empty() { &title } else { &text };
+            (
+                format!("{origin}{root}/{query}"),
+                json!({"topic": topic, "title": title, "message": text, "priority": priority}),
+            )
+        }
+        Github | Gitlab | Forgejo => {
+            let repository = repository_api(*kind, &origin, path)
+                .ok_or("the Secret's `address` must be the URL of a repository")?;
+            let commit = message
+                .commit
+                .as_ref()
+                .ok_or("the cluster has no commit yet")?;
+            (
+                format!("{repository}/statuses/{commit}"),
+                status(*kind, cluster, message),
+            )
+        }
+    };
+    let (mut request, body) = (
+        Request::post(url).header(CONTENT_TYPE, "application/json"),
+        body.to_string(),
+    );
+    if *kind == GenericHmac {
+        request = request.header("X-Signature", signature(token, &body));
+    } else if *kind != Slack && !token.is_empty() {
+        request = request.header(AUTHORIZATION, format!("Bearer {token}"));
+    }
+    request
+        .body(body)
+        .map_err(|_| "the Secret's `token` has a line break or a control character")
+}
+
+fn repository_api(kind: ProviderType, origin: &str, path: &str) -> Option<String> {
+    let path = path.strip_suffix(".git").unwrap_or(path);
+    let (root, repository) = path.split_at(path.rmatch_indices('/').nth(1)?.0);
+    Some(match (kind, origin) {
+        (Gitlab, _) => format!("{origin}/api/v4/projects/{}", path[1..].replace('/', "%2F")),
+        (Github, "https://github.com" | "https://www.github.com") => {
+            format!("https://api.github.com/repos{repository}")
+        }
+        (Github, _) => format!("{origin}/api/v3/repos{repository}"),
+        _ => format!("{origin}{root}/api/v1/repos{repository}"),
+    })
+}
+
+fn status(kind: ProviderType, cluster: &str, message: &Message) -> Value {
+    let (state, suffix) = match message.event {
+        Kind::Status(state) => (state, ""),
+        _ => (CommitState::Success, "/test"),
+    };
+    let state = match (state, kind) {
+        (CommitState::Pending, _) => "pending",
+        (CommitState::Success, _) => "success",
+        (CommitState::Failure, Gitlab) => "failed",
+        (CommitState::Failure, _) => "failure",
+        (CommitState::Superseded, Gitlab) => "canceled",
+        (CommitState::Superseded, Forgejo) => "warning",
+        (CommitState::Superseded, _) => "error",
+    };
+    // The status stands beside its commit, and the cause needs the space.
+    let subject = format!(
+        "commit {:.7} ",
+        message.commit.as_deref().unwrap_or_default()
+    );
+    let text = format!(
+        "{}: {}",
+        message.what.trim_start_matches(&subject),
+        message.cause
+    );
+    // GitHub refuses characters of four bytes.
+    let text = text
+        .trim_end_matches([':', ' '])
+        .replace(|it: char| it.len_utf8() == 4, "?");
+    let description = limited(&text, if kind == Github { 140 } else { 255 });
+    json!({"state": state, "context": format!("nico/{cluster:.240}{suffix}"), "description": description})
+}
+
+/// Disables mentions: Slack has them in angle brackets, and Mattermost and Discord after `@`.
+fn inert(text: &str) -> String {
+    text.replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('>', "&gt;")
+        .replace('@', "@\u{200b}")
+}
+
+fn limited(text: &str, characters: usize) -> String {
+    match text.chars().count() > characters {
+        true => text.chars().take(characters - 1).chain(['…']).collect(),
+        false => text.to_owned(),
+    }
+}
+
+fn signature(key: &str, body: &str) -> String {
+    let tag = hmac::sign(
+        &hmac::Key::new(hmac::HMAC_SHA256, key.as_bytes()),
+        body.as_bytes(),
+    );
+    tag.as_ref()
+        .iter()
+        .fold("sha256=".to_owned(), |text, byte| {
+            format!("{text}{byte:02x}")
+        })
+}
+
+#[cfg(test)]
+mod tests {
+    use nico_api::explanation::Notice;
+
+    use super::*;
+
+    fn request(
+        kind: ProviderType,
+        address: &str,
+        token: &str,
+    ) -> Result<(Request<String>, Value), &'static str> {
+        let text = "<!channel> @everyone 🎉\r\nX-Email: a@b &\"".repeat(500);
+        let notice = Notice {
+            what: text.clone(),
+            cause: text.clone(),
+            next_step: text,
+            commit: Some("c0".to_owned()),
+            ..Notice::default()
+        };
+        let endpoint = Endpoint {
+            kind,
+            address: address.to_owned(),
+            token: token.to_owned(),
+        };
+        let request = build(
+            &endpoint,
+            "home",
+            &Message::of(Kind::Status(CommitState::Failure), &notice),
+        )?;
+        let body = serde_json::from_str(request.body()).unwrap();
+        Ok((request, body))
+    }
+
+    #[test]
+    fn a_status_fits_its_forge() {
+        for (kind, address, api, state, length) in [
+            (
+                Github,
+                "https://github.com/o/r.git",
+                "https://api.github.com/repos/o/r",
+                "failure",
+                140,
+            ),
+            (
+                Github,
+                "https://git.example/o/r/",
+                "https://git.example/api/v3/repos/o/r",
+                "failure",
+                140,
+            ),
+            (
+                Gitlab,
+                "https://git.example/g/s/r",
+                "https://git.example/api/v4/projects/g%2Fs%2Fr",
+                "failed",
+                255,
+            ),
+            (
+                Forgejo,
+                "http://[::1]:3000/git/o/r",
+                "http://[::1]:3000/git/api/v1/repos/o/r",
+                "failure",
+                255,
+            ),
+        ] {
+            let (request, body) = request(kind, address, "token").unwrap();
+            assert_eq!(
+                (request.uri().to_string(), &body["state"]),
+                (format!("{api}/statuses/c0"), &json!(state))
+            );
+            assert_eq!(
+                body["description"].as_str().unwrap().encode_utf16().count(),
+                length
+            );
+        }
+    }
+
+    #[test]
+    fn text_mentions_nobody_adds_no_header_and_fits_its_limit() {
+        let (slack, body) = request(Slack, "https://chat.example/hook", "").unwrap();
+        let text = body["text"].as_str().unwrap();
+        assert!(
+            !text.contains('<') && !text.contains("@e") && text.chars().count() <= 2000,
+            "{text}"
+        );
+        let (ntfy, _) = request(Ntfy, "https://push.example/topic", "").unwrap();
+        assert!(ntfy.body().len() < 4096);
+        assert_eq!([slack.headers().len(), ntfy.headers().len()], [1, 1]);
+    }
+
+    #[test]
+    fn a_wrong_secret_is_explained() {
+        for (kind, address, token, expected) in [
+            (Github, "git@git.example:o/r", "t", "HTTPS URL"),
+            (Github, "https://git.example/o", "t", "a repository"),
+            (Ntfy, "https://push.example/", "", "a topic"),
+            (Ntfy, "https://push.example/t", "a\nb", "line break"),
+            (GenericHmac, "https://hook.example", "", "no `token`"),
+        ] {
+            assert!(
+                request(kind, address, token)
+                    .unwrap_err()
+                    .contains(expected),
+                "{expected}"
+            );
+        }
+    }
+
+    /// Test case 2 of RFC 4231.
+    #[test]
+    fn the_signature_is_an_hmac() {
+        assert_eq!(
+            signature("Jefe", "what do ya want for nothing?"),
+            "sha256=5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843"
+        );
+    }
+}

@@ -1,0 +1,354 @@
+//! Finds what is worth a message in the explanation of a cluster.
+
+use std::collections::BTreeSet;
+
+use kube::ResourceExt;
+use nico_api::explanation::{Level, Notice};
+use nico_api::kubernetes_cluster::conditions::{BACKED_UP, READY};
+use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult};
+use nico_api::reason::{ClusterReason, SyncReason};
+use nico_api::{GitSync, KubernetesCluster, condition, labels};
+use nico_clusters::report::status::ClusterReport;
+
+use crate::message::{CommitState, Kind, Message};
+
+// The seconds for which a state has to last before it is reported.
+const ERROR: i64 = 5;
+const DOWN: i64 = 30;
+const ROLLBACK: i64 = 120;
+const WARNING: i64 = 300;
+const NO_PROGRESS: i64 = 3600;
+
+/// The key of an outage. That of a host is its name, and no other key is a valid name.
+pub(crate) const OUTAGE: &str = "(outage)";
+
+/// A state that is reported once.
+#[derive(Clone, Debug)]
+pub(crate) struct Topic {
+    pub(crate) key: String,
+    pub(crate) message: Message,
+    /// The seconds for which the state has to last.
+    pub(crate) delay: i64,
+    /// Whether the state is over. It is then no news to a new outbox, and a stored message may have a better text.
+    pub(crate) is_past: bool,
+}
+
+/// All topics of a cluster at one moment.
+#[derive(Default)]
+pub(crate) struct Topics {
+    pub(crate) current: Vec<Topic>,
+    /// The keys of the hosts, and of the outage, that have recovered or never failed.
+    pub(crate) up: BTreeSet<String>,
+    /// The keys of everything that can be down.
+    pub(crate) members: BTreeSet<String>,
+    /// The sentence about whether the cluster serves.
+    pub(crate) service: String,
+}
+
+impl Topics {
+    pub(crate) fn of(
+        cluster: &KubernetesCluster,
+        report: &ClusterReport,
+        sync: Option<&GitSync>,
+    ) -> Self {
+        let (status, explanation) = (
+            cluster.status.clone().unwrap_or_default(),
+            &report.explanation,
+        );
+        let planes = status
+            .control_plane
+            .iter()
+            .chain(&status.data_plane)
+            .filter(|_| !report.silent);
+        let mut topics = Self {
+            current: vec![],
+            up: planes.flat_map(|it| it.ready_machines.clone()).collect(),
+            members: report
+                .members()
+                .map(|it| it.name.clone())
+                .chain([OUTAGE.to_owned()])
+                .collect(),
+            service: explanation.service.clone(),
+        };
+        if !topics.up.is_empty() {
+            topics.up.insert(OUTAGE.to_owned());
+        }
+        for (age, entry) in status.history.iter().enumerate().rev() {
+            topics.add_deployment(entry, report, age > 0);
+        }
+        if let Some(revision) = &status.revision {
+            let rollout = status
+                .rollout
+                .as_ref()
+                .filter(|it| it.target_commit == revision.commit);
+            let key = format!(
+                "finished {} {}",
+                revision.commit, revision.configuration_hash
+            );
+            let notice = Notice {
+                cause: explanation.service.clone(),
+                ..about(&revision.commit, "is deployed")
+            };
+            // A repository with applications has many commits that change no system.
+            let delay = if rollout.is_some_and(|it| it.changed == Some(0)) {
+                i64::MAX
+            } else {
+                0
+            };
+            topics
+                .add(key, Kind::RolloutFinished, &notice, delay)
+                .is_past = true;
+        }
+        let failed = status
+            .history
+            .first()
+            .filter(|it| it.result == HistoryResult::Failed);
+        for notice in explanation
+            .problems()
+            .filter(|it| failed.is_none_or(|failed| it.commit.as_ref() != Some(&failed.commit)))
+        {
+            topics.add_problem(notice, report);
+        }
+        if let Some(rollout) = report
+            .rollout
+            .as_ref()
+            .filter(|_| explanation.notices.is_empty())
+        {
+            let notice = Notice {
+                level: Level::Warning,
+                cause: explanation.activity.clone(),
+                ..about(&rollout.target_commit, "has made no progress for an hour")
+            };
+            topics.add(
+                format!("stuck {} {}", rollout.target_commit, rollout.updated),
+                Kind::RolloutStuck,
+                &notice,
+                NO_PROGRESS,
+            );
+        }
+        if let Some(backup) =
+            condition::find(&status.conditions, BACKED_UP).filter(|it| it.status == "False")
+        {
+            let notice = Notice {
+                level: Level::Error,
+                what: "etcd is not backed up".to_owned(),
+                cause: backup.message.clone(),
+                ..Notice::default()
+            };
+            topics.add(
+                format!("backup {}", backup.last_transition_time.0),
+                Kind::BackupFailed,
+                &notice,
+                0,
+            );
+        }
+        if let Some(sync) = sync {
+            topics.add_sync(sync);
+        }
+        if let Some(id) = cluster.annotations().get(labels::TEST_NOTIFICATION) {
+            let notice = Notice {
+                what: "this is a test".to_owned(),
+                cause: explanation.service.clone(),
+                commit: report.target().map(str::to_owned),
+                ..Notice::default()
+            };
+            topics.add(test_key(id), Kind::Test, &notice, 0);
+        }
+        topics
+    }
+
+    pub(crate) fn add(
+        &mut self,
+        key: String,
+        kind: Kind,
+        notice: &Notice,
+        delay: i64,
+    ) -> &mut Topic {
+        self.current.push_mut(Topic {
+            key,
+            message: Message::of(kind, notice),
+            delay,
+            is_past: false,
+        })
+    }
+
+    fn add_deployment(&mut self, entry: &HistoryEntry, report: &ClusterReport, is_past: bool) {
+        let times = [&entry.started_at, &entry.finished_at]
+            .map(|it| it.as_ref().map_or(0, |it| it.0.as_second()));
+        let (state, text) = match entry.result {
+            HistoryResult::InProgress => (CommitState::Pending, "is being rolled out"),
+            HistoryResult::Succeeded => (CommitState::Success, "is deployed"),
+            HistoryResult::Superseded => {
+                (CommitState::Superseded, "was superseded by another commit")
+            }
+            HistoryResult::Failed => (CommitState::Failure, "has failed"),
+        };
+        let (key, mut notice, mut delay) = (
+            format!("{} {} {}", entry.commit, times[0], times[1]),
+            about(&entry.commit, text),
+            0,
+        );
+        if state == CommitState::Failure {
+            let cause = report
+                .explanation
+                .problems()
+                .find(|it| it.commit == notice.commit);
+            notice = Notice {
+                level: Level::Error,
+                ..cause.cloned().unwrap_or(notice)
+            };
+            delay = match report.rollout.iter().all(|it| it.current.is_empty()) {
+                _ if is_past => 0,
+                true => ERROR,
+                false => ROLLBACK,
+            };
+            self.add(format!("failed {key}"), Kind::RolloutFailed, &notice, delay)
+                .is_past = is_past;
+        }
+        self.add(format!("status {key}"), Kind::Status(state), &notice, delay)
+            .is_past = is_past;
+    }
+
+    fn add_problem(&mut self, notice: &Notice, report: &ClusterReport) {
+        let (kind, delay) = match (ClusterReason::parse(&notice.reason), notice.level) {
+            (Some(ClusterReason::NodesNotReady), _) => {
+                for machine in &notice.machines {
+                    self.add(machine.clone(), Kind::HostDown, notice, DOWN);
+                }
+                return;
+            }
+            (Some(ClusterReason::ClusterUnreachable | ClusterReason::EtcdQuorumLost), _) => {
+                self.add(OUTAGE.to_owned(), Kind::ClusterDown, notice, DOWN);
+                return;
+            }
+            _ if notice.reason == SyncReason::ErasureNotApproved.as_str() => return,
+            (Some(ClusterReason::RemovalNotApproved), _) => (Kind::ApprovalAwaited, ERROR),
+            (_, Level::Error) if notice.commit.is_some() => (Kind::RolloutFailed, ERROR),
+            (_, Level::Error) if notice.sync.is_none() => (Kind::Problem, DOWN),
+            _ if notice.commit.is_some() && report.rollout.is_some() => {
+                (Kind::RolloutStuck, WARNING)
+            }
+            _ => (Kind::Problem, WARNING),
+        };
+        let subject = notice
+            .commit
+            .clone()
+            .unwrap_or_else(|| notice.machines.join(" "));
+        self.add(format!("{} {subject}", notice.reason), kind, notice, delay);
+    }
+
+    /// A commit that the sync holds back never enters the cluster's history.
+    fn add_sync(&mut self, sync: &GitSync) -> Option<()> {
+        let status = sync.status.as_ref()?;
+        let (ready, commit) = (
+            condition::find(&status.conditions, READY)?,
+            status.last_attempted_commit.as_ref()?,
+        );
+        let (state, text) = match SyncReason::parse(&ready.reason)? {
+            SyncReason::InvalidManifests | SyncReason::VerificationFailed => {
+                (CommitState::Failure, "was rejected")
+            }
+            SyncReason::ErasureNotApproved => (CommitState::Pending, "waits for approval"),
+            _ => return None,
+        };
+        let notice = Notice {
+            level: Level::Warning,
+            cause: status.errors.first().unwrap_or(&ready.message).clone(),
+            ..about(commit, text)
+        };
+        self.add(
+            format!("sync {commit} {}", ready.reason),
+            Kind::Status(state),
+            &notice,
+            0,
+        );
+        if state == CommitState::Pending {
+            self.add(
+                format!("erasure {commit}"),
+                Kind::ApprovalAwaited,
+                &notice,
+                0,
+            );
+        }
+        Some(())
+    }
+}
+
+pub(crate) fn test_key(id: &str) -> String {
+    format!("test {id:.64}")
+}
+
+fn about(commit: &str, text: &str) -> Notice {
+    Notice {
+        what: format!("commit {commit:.7} {text}"),
+        commit: Some(commit.to_owned()),
+        ..Notice::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use k8s_openapi::jiff::Timestamp;
+    use nico_clusters::report::snapshot::{Known, Snapshot};
+    use nico_clusters::report::status::report;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn each_state_of_a_cluster_has_its_message() {
+        let condition = |kind, reason| json!([{"type": kind, "status": "False", "reason": reason, "message": "cause", "lastTransitionTime": Timestamp::MAX}]);
+        let rollout = json!({"targetCommit": "c", "targetHash": "", "updated": 0, "total": 1});
+        let blocker =
+            json!({"machine": "w", "change": "Update", "reason": "DrainBlocked", "message": ""});
+        for (status, expected) in [
+            (
+                json!({"conditions": condition("BackedUp", "BackupFailed")}),
+                "BackupFailed 0",
+            ),
+            (
+                json!({"conditions": condition("Ready", "ClusterUnreachable")}),
+                "ClusterDown 30",
+            ),
+            (
+                json!({"pendingRemovals": [{"machine": "w", "message": ""}]}),
+                "ApprovalAwaited 5",
+            ),
+            (
+                json!({"conditions": condition("RollingOut", "Staging"), "rollout": rollout}),
+                "RolloutStuck 3600",
+            ),
+            (
+                json!({"conditions": condition("RollingOut", "DrainBlocked"), "rollout": rollout, "blockers": [blocker]}),
+                "RolloutStuck 300",
+            ),
+            (
+                json!({"history": [{"commit": "c", "result": "Superseded"}]}),
+                "Status(Superseded) 0",
+            ),
+        ] {
+            let cluster = KubernetesCluster {
+                status: serde_json::from_value(status).unwrap(),
+                ..KubernetesCluster::default()
+            };
+            let snapshot = Snapshot {
+                clusters: Known::of([cluster.clone()]),
+                ..Snapshot::default()
+            };
+            let topics = Topics::of(
+                &cluster,
+                &report(&snapshot, Timestamp::MAX).clusters[0],
+                None,
+            )
+            .current;
+            assert_eq!(
+                Vec::from_iter(
+                    topics
+                        .iter()
+                        .map(|it| format!("{:?} {}", it.message.event, it.delay))
+                ),
+                [expected]
+            );
+        }
+    }
+}
