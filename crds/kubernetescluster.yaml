@@ -509,6 +509,39 @@ spec:
                 nullable: true
                 pattern: ^([^\s~^:?*\[\\-][^\s~^:?*\[\\]*)?$
                 type: string
+              remediation:
+                description: |-
+                  If set, even to `{}`, NICO repairs a node that stays unhealthy: it restarts Kubernetes, reboots, power-cycles, and
+                  finally replaces it with a spare.
+                nullable: true
+                properties:
+                  maxRetry:
+                    default: 2
+                    description: >-
+                      Number of times that a node is repaired again if it fails within an hour of its
+                      last repair.
+                    format: int32
+                    maximum: 100.0
+                    minimum: 0.0
+                    type: integer
+                  maxUnhealthy:
+                    default: 40%
+                    description: >-
+                      Number or percentage of unhealthy nodes above which nothing is repaired. One is
+                      always allowed.
+                    nullable: true
+                    x-kubernetes-int-or-string: true
+                  stepTimeout:
+                    default: 300s
+                    description: Time that a node has to recover after each step. It must cover a boot.
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
+                    type: string
+                  unhealthyTimeout:
+                    default: 300s
+                    description: Time for which a Node has to be unhealthy before the first step.
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
+                    type: string
+                type: object
               rollout:
                 description: Strategy for rolling out changes to the nodes.
                 nullable: true
@@ -1073,6 +1106,7 @@ spec:
                       - Join
                       - Defragment
                       - Taint
+                      - Remediate
                       type: string
                     gate:
                       description: Name of the gate that the change waits for.

@@ -112,6 +112,134 @@ spec:
                     maxItems: 64
                     type: array
                 type: object
+              power:
+                description: The BMC or smart plug that switches the machine on and off.
+                nullable: true
+                properties:
+                  bootMode:
+                    description: The firmware interface with which a machine boots.
+                    enum:
+                    - UEFI
+                    - Legacy
+                    nullable: true
+                    type: string
+                  certificateFingerprint:
+                    description: >-
+                      SHA-256 fingerprint of the device's certificate. Without it, the certificate of
+                      the first connection is pinned.
+                    nullable: true
+                    pattern: ^([0-9A-Fa-f]{2}:?){32}$
+                    type: string
+                  credentialsRef:
+                    description: Secret with the keys `username` and `password`.
+                    nullable: true
+                    properties:
+                      name:
+                        description: Name of the referenced object, which must be in the same namespace.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  http:
+                    description: A smart plug or a PDU with an HTTP interface.
+                    nullable: true
+                    properties:
+                      offURL:
+                        description: URL that switches the outlet off.
+                        maxLength: 1024
+                        pattern: ^https?://[^\s]+$
+                        type: string
+                      onURL:
+                        description: URL that switches the outlet on.
+                        maxLength: 1024
+                        pattern: ^https?://[^\s]+$
+                        type: string
+                      stateField:
+                        description: >-
+                          The field with the state, if the response is JSON. Separate nested fields with
+                          dots.
+                        nullable: true
+                        type: string
+                      stateURL:
+                        description: "URL that returns the state: `on`, `true` or `1`, or else `off`, `false` or `0`."
+                        maxLength: 1024
+                        pattern: ^https?://[^\s]+$
+                        type: string
+                    required:
+                    - offURL
+                    - onURL
+                    - stateURL
+                    type: object
+                  identity:
+                    description: >-
+                      The UUID or serial number that the BMC reports. Needed only if the host does
+                      not report the same.
+                    maxLength: 128
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  ipmi:
+                    description: A BMC with IPMI 2.0. The operator needs `ipmitool`.
+                    nullable: true
+                    properties:
+                      cipherSuite:
+                        description: Cipher suite, normally 17 or 3. By default, `ipmitool` asks the BMC.
+                        format: int32
+                        maximum: 17.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      host:
+                        description: DNS name or IP address of the BMC.
+                        maxLength: 253
+                        pattern: ^[A-Za-z0-9:][A-Za-z0-9.:_-]*$
+                        type: string
+                      port:
+                        description: UDP port. Defaults to 623.
+                        format: int32
+                        maximum: 65535.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                    required:
+                    - host
+                    type: object
+                  redfish:
+                    description: A BMC with Redfish.
+                    nullable: true
+                    properties:
+                      address:
+                        description: URL of the BMC, or of one of its systems.
+                        maxLength: 1024
+                        pattern: ^https?://[^\s]+$
+                        type: string
+                    required:
+                    - address
+                    type: object
+                  wakeOnLan:
+                    description: Wake-on-LAN, which can only switch on.
+                    nullable: true
+                    properties:
+                      broadcast:
+                        description: >-
+                          IPv4 broadcast address of the machine's network, with an optional port.
+                          Defaults to `255.255.255.255:9`.
+                        nullable: true
+                        pattern: ^([0-9]{1,3}\.){3}[0-9]{1,3}(:[0-9]{1,5})?$
+                        type: string
+                      macAddress:
+                        description: MAC address of the machine.
+                        pattern: ^([0-9A-Fa-f]{2}[:-]){5}[0-9A-Fa-f]{2}$
+                        type: string
+                    required:
+                    - macAddress
+                    type: object
+                type: object
+                x-kubernetes-validations:
+                - message: power needs exactly one of redfish, ipmi, http and wakeOnLan
+                  rule: "[has(self.redfish), has(self.ipmi), has(self.http), has(self.wakeOnLan)].exists_one(it, it)"
               proxyJump:
                 description: |-
                   Jump hosts through which the operator connects to the machine, as with `ssh -J`. The
@@ -395,6 +523,34 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              power:
+                description: The last answer of the power control.
+                nullable: true
+                properties:
+                  intended:
+                    description: >-
+                      Whether a user has switched the machine off, so that remediation leaves it
+                      alone.
+                    type: boolean
+                  message:
+                    description: The reason why the state is unknown.
+                    nullable: true
+                    type: string
+                  seenOffAt:
+                    description: Time at which the machine was last seen to be off. Absent in other states.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  state:
+                    description: Whether the machine has power.
+                    enum:
+                    - PoweredOn
+                    - PoweredOff
+                    - Unknown
+                    type: string
+                required:
+                - state
+                type: object
               recordedConfiguration:
                 description: >-
                   Name of the NixosConfiguration that was last applied according to the host

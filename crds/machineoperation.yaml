@@ -39,7 +39,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, the removal or defragmentation of an etcd member, or joining a cluster."
+        description: "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, the removal or defragmentation of an etcd member, joining a cluster, or switching its power."
         properties:
           spec:
             description: The operation to run, and its target Machine.
@@ -52,6 +52,9 @@ spec:
                 nullable: true
                 pattern: ^[0-9a-f]+$
                 type: string
+              immediate:
+                description: "For `PowerOff` and `PowerCycle`: whether the power is cut without shutting the host down first."
+                type: boolean
               join:
                 description: "For `Join`: where the credentials come from, and the role for which they are valid."
                 nullable: true
@@ -92,6 +95,9 @@ spec:
                 required:
                 - name
                 type: object
+              netboot:
+                description: "For `PowerOn` and `PowerCycle`: whether the BMC boots the machine from the network once."
+                type: boolean
               renewCertificates:
                 description: |-
                   For `RestartKubernetes`: whether kubeadm first renews the certificates of a control plane node.
@@ -99,7 +105,7 @@ spec:
                 type: boolean
               type:
                 description: |-
-                  Type of the operation. If the Machine belongs to a cluster, every type but `Join` waits until
+                  Type of the operation. If the Machine belongs to a cluster, every type but `Join` and `PowerOn` waits until
                   it has passed the disruption check.
                 enum:
                 - Reboot
@@ -107,6 +113,9 @@ spec:
                 - RemoveEtcdMember
                 - Join
                 - DefragmentEtcd
+                - PowerOn
+                - PowerOff
+                - PowerCycle
                 type: string
             required:
             - machineRef
@@ -151,6 +160,11 @@ spec:
                 - Running
                 - Succeeded
                 - Failed
+                nullable: true
+                type: string
+              poweredOffAt:
+                description: Time at which a `PowerCycle` saw the machine off.
+                format: date-time
                 nullable: true
                 type: string
               startedAt:

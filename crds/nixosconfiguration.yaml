@@ -535,6 +535,13 @@ spec:
                   to take effect.
                 nullable: true
                 type: boolean
+              rebootedAt:
+                description: >-
+                  Time at which NICO rebooted the host into a new system. It stays until an apply
+                  succeeds or is rolled back.
+                format: date-time
+                nullable: true
+                type: string
               remark:
                 description: Warning about an activation that had problems but was not rolled back.
                 nullable: true

@@ -901,6 +901,39 @@ spec:
                 nullable: true
                 pattern: ^([^\s~^:?*\[\\-][^\s~^:?*\[\\]*)?$
                 type: string
+              remediation:
+                description: |-
+                  If set, even to `{}`, NICO repairs a node that stays unhealthy: it restarts Kubernetes, reboots, power-cycles, and
+                  finally replaces it with a spare.
+                nullable: true
+                properties:
+                  maxRetry:
+                    default: 2
+                    description: >-
+                      Number of times that a node is repaired again if it fails within an hour of its
+                      last repair.
+                    format: int32
+                    maximum: 100.0
+                    minimum: 0.0
+                    type: integer
+                  maxUnhealthy:
+                    default: 40%
+                    description: >-
+                      Number or percentage of unhealthy nodes above which nothing is repaired. One is
+                      always allowed.
+                    nullable: true
+                    x-kubernetes-int-or-string: true
+                  stepTimeout:
+                    default: 300s
+                    description: Time that a node has to recover after each step. It must cover a boot.
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
+                    type: string
+                  unhealthyTimeout:
+                    default: 300s
+                    description: Time for which a Node has to be unhealthy before the first step.
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
+                    type: string
+                type: object
               rollout:
                 description: Strategy for rolling out changes to the nodes.
                 nullable: true
@@ -1465,6 +1498,7 @@ spec:
                       - Join
                       - Defragment
                       - Taint
+                      - Remediate
                       type: string
                     gate:
                       description: Name of the gate that the change waits for.
@@ -2271,6 +2305,134 @@ spec:
                     maxItems: 64
                     type: array
                 type: object
+              power:
+                description: The BMC or smart plug that switches the machine on and off.
+                nullable: true
+                properties:
+                  bootMode:
+                    description: The firmware interface with which a machine boots.
+                    enum:
+                    - UEFI
+                    - Legacy
+                    nullable: true
+                    type: string
+                  certificateFingerprint:
+                    description: >-
+                      SHA-256 fingerprint of the device's certificate. Without it, the certificate of
+                      the first connection is pinned.
+                    nullable: true
+                    pattern: ^([0-9A-Fa-f]{2}:?){32}$
+                    type: string
+                  credentialsRef:
+                    description: Secret with the keys `username` and `password`.
+                    nullable: true
+                    properties:
+                      name:
+                        description: Name of the referenced object, which must be in the same namespace.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  http:
+                    description: A smart plug or a PDU with an HTTP interface.
+                    nullable: true
+                    properties:
+                      offURL:
+                        description: URL that switches the outlet off.
+                        maxLength: 1024
+                        pattern: ^https?://[^\s]+$
+                        type: string
+                      onURL:
+                        description: URL that switches the outlet on.
+                        maxLength: 1024
+                        pattern: ^https?://[^\s]+$
+                        type: string
+                      stateField:
+                        description: >-
+                          The field with the state, if the response is JSON. Separate nested fields with
+                          dots.
+                        nullable: true
+                        type: string
+                      stateURL:
+                        description: "URL that returns the state: `on`, `true` or `1`, or else `off`, `false` or `0`."
+                        maxLength: 1024
+                        pattern: ^https?://[^\s]+$
+                        type: string
+                    required:
+                    - offURL
+                    - onURL
+                    - stateURL
+                    type: object
+                  identity:
+                    description: >-
+                      The UUID or serial number that the BMC reports. Needed only if the host does
+                      not report the same.
+                    maxLength: 128
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  ipmi:
+                    description: A BMC with IPMI 2.0. The operator needs `ipmitool`.
+                    nullable: true
+                    properties:
+                      cipherSuite:
+                        description: Cipher suite, normally 17 or 3. By default, `ipmitool` asks the BMC.
+                        format: int32
+                        maximum: 17.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      host:
+                        description: DNS name or IP address of the BMC.
+                        maxLength: 253
+                        pattern: ^[A-Za-z0-9:][A-Za-z0-9.:_-]*$
+                        type: string
+                      port:
+                        description: UDP port. Defaults to 623.
+                        format: int32
+                        maximum: 65535.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                    required:
+                    - host
+                    type: object
+                  redfish:
+                    description: A BMC with Redfish.
+                    nullable: true
+                    properties:
+                      address:
+                        description: URL of the BMC, or of one of its systems.
+                        maxLength: 1024
+                        pattern: ^https?://[^\s]+$
+                        type: string
+                    required:
+                    - address
+                    type: object
+                  wakeOnLan:
+                    description: Wake-on-LAN, which can only switch on.
+                    nullable: true
+                    properties:
+                      broadcast:
+                        description: >-
+                          IPv4 broadcast address of the machine's network, with an optional port.
+                          Defaults to `255.255.255.255:9`.
+                        nullable: true
+                        pattern: ^([0-9]{1,3}\.){3}[0-9]{1,3}(:[0-9]{1,5})?$
+                        type: string
+                      macAddress:
+                        description: MAC address of the machine.
+                        pattern: ^([0-9A-Fa-f]{2}[:-]){5}[0-9A-Fa-f]{2}$
+                        type: string
+                    required:
+                    - macAddress
+                    type: object
+                type: object
+                x-kubernetes-validations:
+                - message: power needs exactly one of redfish, ipmi, http and wakeOnLan
+                  rule: "[has(self.redfish), has(self.ipmi), has(self.http), has(self.wakeOnLan)].exists_one(it, it)"
               proxyJump:
                 description: |-
                   Jump hosts through which the operator connects to the machine, as with `ssh -J`. The
@@ -2554,6 +2716,34 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              power:
+                description: The last answer of the power control.
+                nullable: true
+                properties:
+                  intended:
+                    description: >-
+                      Whether a user has switched the machine off, so that remediation leaves it
+                      alone.
+                    type: boolean
+                  message:
+                    description: The reason why the state is unknown.
+                    nullable: true
+                    type: string
+                  seenOffAt:
+                    description: Time at which the machine was last seen to be off. Absent in other states.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  state:
+                    description: Whether the machine has power.
+                    enum:
+                    - PoweredOn
+                    - PoweredOff
+                    - Unknown
+                    type: string
+                required:
+                - state
+                type: object
               recordedConfiguration:
                 description: >-
                   Name of the NixosConfiguration that was last applied according to the host
@@ -2619,7 +2809,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, the removal or defragmentation of an etcd member, or joining a cluster."
+        description: "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, the removal or defragmentation of an etcd member, joining a cluster, or switching its power."
         properties:
           spec:
             description: The operation to run, and its target Machine.
@@ -2632,6 +2822,9 @@ spec:
                 nullable: true
                 pattern: ^[0-9a-f]+$
                 type: string
+              immediate:
+                description: "For `PowerOff` and `PowerCycle`: whether the power is cut without shutting the host down first."
+                type: boolean
               join:
                 description: "For `Join`: where the credentials come from, and the role for which they are valid."
                 nullable: true
@@ -2672,6 +2865,9 @@ spec:
                 required:
                 - name
                 type: object
+              netboot:
+                description: "For `PowerOn` and `PowerCycle`: whether the BMC boots the machine from the network once."
+                type: boolean
               renewCertificates:
                 description: |-
                   For `RestartKubernetes`: whether kubeadm first renews the certificates of a control plane node.
@@ -2679,7 +2875,7 @@ spec:
                 type: boolean
               type:
                 description: |-
-                  Type of the operation. If the Machine belongs to a cluster, every type but `Join` waits until
+                  Type of the operation. If the Machine belongs to a cluster, every type but `Join` and `PowerOn` waits until
                   it has passed the disruption check.
                 enum:
                 - Reboot
@@ -2687,6 +2883,9 @@ spec:
                 - RemoveEtcdMember
                 - Join
                 - DefragmentEtcd
+                - PowerOn
+                - PowerOff
+                - PowerCycle
                 type: string
             required:
             - machineRef
@@ -2731,6 +2930,11 @@ spec:
                 - Running
                 - Succeeded
                 - Failed
+                nullable: true
+                type: string
+              poweredOffAt:
+                description: Time at which a `PowerCycle` saw the machine off.
+                format: date-time
                 nullable: true
                 type: string
               startedAt:
@@ -3288,6 +3492,13 @@ spec:
                   to take effect.
                 nullable: true
                 type: boolean
+              rebootedAt:
+                description: >-
+                  Time at which NICO rebooted the host into a new system. It stays until an apply
+                  succeeds or is rolled back.
+                format: date-time
+                nullable: true
+                type: string
               remark:
                 description: Warning about an activation that had problems but was not rolled back.
                 nullable: true

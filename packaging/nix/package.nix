@@ -2,6 +2,7 @@
   flake,
   git,
   git-lfs,
+  ipmitool,
   lib,
   makeBinaryWrapper,
   nixos-anywhere,
@@ -26,7 +27,7 @@ rustPlatform.buildRustPackage {
   # `nix` comes from the user's PATH, so that it matches the daemon.
   postInstall = ''
     sh packaging/install-extras $out
-    wrapProgram $out/bin/nico --suffix PATH : ${git}/bin:${git-lfs}/bin:${nixos-anywhere}/bin:${openssh}/bin:${zstd}/bin
+    wrapProgram $out/bin/nico --suffix PATH : ${git}/bin:${git-lfs}/bin:${ipmitool}/bin:${nixos-anywhere}/bin:${openssh}/bin:${zstd}/bin
   '';
 
   meta = {

@@ -4,6 +4,7 @@ mod accept;
 mod invite;
 mod lifecycle;
 mod list;
+mod power;
 mod remote;
 
 use std::process::ExitCode;
@@ -49,6 +50,7 @@ enum Command {
     #[command(visible_alias = "rm")]
     Remove(lifecycle::Remove),
     Rename(Rename),
+    Power(power::Power),
     /// Identify a machine by blinking its disk activity light.
     ///
     /// Reads from the machine's disks for ten seconds.
@@ -103,6 +105,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Some(Command::Accept(arguments)) => accept::run(&arguments).await?,
         Some(Command::Maintenance(arguments)) => lifecycle::maintenance(&arguments).await?,
         Some(Command::Remove(arguments)) => lifecycle::remove(&arguments).await?,
+        Some(Command::Power(arguments)) => power::run(&arguments).await?,
         Some(Command::Rename(arguments)) => rename(&arguments).await?,
         Some(Command::Remote(command)) => return remote::run(command).await,
         Some(Command::Blink(remote::Target {

@@ -12,6 +12,7 @@ mod health_command;
 mod least_privilege;
 mod nodes;
 mod notifications;
+mod power;
 mod real_k3s;
 mod recovery;
 mod renaming;

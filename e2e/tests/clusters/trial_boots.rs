@@ -5,6 +5,7 @@ use nico_e2e::boot::add_grub;
 use nico_e2e::{eventually, skipped_without};
 use serde_json::json;
 
+use crate::power::bmc::{Bmc, PROGRAMS};
 use crate::recovery::cluster::{Cluster, Kind};
 
 const HOSTS: [&str; 2] = ["cp-01", "w-01"];
@@ -159,6 +160,46 @@ async fn a_kernel_becomes_the_default_only_with_a_healthy_node() -> Result<()> {
                 .await?;
         }
         Ok(())
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn a_frozen_trial_is_power_cycled_into_the_old_system() -> Result<()> {
+    if skipped_without(&PROGRAMS) {
+        return Ok(());
+    }
+    run(async |cluster| {
+        let mut bmc = Bmc::ipmi(cluster)?;
+        bmc.attach(cluster, "w-01").await?;
+        let patch = format!(
+            "--patch={}",
+            json!({"spec": {"activation": {"bootTimeout": "40s"}}})
+        );
+        cluster
+            .lab
+            .kubectl(&["patch", "nixconf/home-w-01", "--type=merge", &patch])
+            .await?;
+        // The facts are older than the boot loader.
+        let scan = format!("{}=now", nico_api::labels::RECONCILE_AT);
+        cluster
+            .lab
+            .kubectl(&["annotate", "--overwrite", "machine/w-01", &scan])
+            .await?;
+        push_kernel(cluster, "freezes", "IfNeeded").await?;
+        goes_down(cluster, "w-01").await?;
+        // The host uses up its trial and falls silent before NICO has seen it.
+        cluster.lab.stack.kill_operator();
+        cluster.host("w-01")?.power_on()?;
+        cluster.on("w-01", "grep freezes /run/booted-system/kernel")?;
+        cluster.host("w-01")?.power_off();
+        cluster.lab.restart_operator()?;
+        for on in [false, true] {
+            bmc.wait_for_power(cluster, "w-01", on).await?;
+        }
+        cluster.on("w-01", "grep 'the kernel is' /run/booted-system/kernel")?;
+        cluster.wait_for_notice("was rolled back").await
     })
     .await
 }

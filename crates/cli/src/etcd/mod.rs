@@ -2,6 +2,7 @@
 
 mod backups;
 mod defrag;
+mod lost_members;
 mod restore;
 mod verify;
 

@@ -56,6 +56,10 @@ struct Common {
     /// Show the plan, and change nothing.
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
+
+    /// Switch off the unreachable control plane machines that have power control, without asking.
+    #[arg(long, conflicts_with = "dry_run")]
+    power_off: bool,
     /// Skip the confirmation prompt.
     #[arg(long, short)]
     yes: bool,
@@ -132,7 +136,14 @@ async fn run(
             &lines,
             &format!("{} {name}?", sentence(verb)),
             common.yes || common.dry_run,
+        )?;
+        super::lost_members::switch_off(
+            management,
+            &cluster,
+            common.power_off,
+            !common.yes && !common.dry_run,
         )
+        .await
     };
     let confirmed = confirmed.await;
     if confirmed.is_err() || common.dry_run {

@@ -77,6 +77,15 @@ pub const UNINITIALIZED: &str = "nico.homystack.com/uninitialized";
 /// Annotation on a KubernetesCluster while `nico notify` runs: the ID of the test notification.
 pub const TEST_NOTIFICATION: &str = "nico.homystack.com/test-notification";
 
+/// Annotation on a Machine: the address of its power control, and the fingerprint of the certificate that is pinned for it.
+pub const POWER_CERTIFICATE: &str = "nio.homystack.com/power-certificate";
+
+/// Annotation on a Machine: the time (RFC 3339) at which a user confirmed that it is off. It counts for ten minutes.
+pub const CONFIRMED_OFF: &str = "nico.homystack.com/confirmed-off";
+
+/// Annotation on a Machine: the progress of its remediation, as JSON.
+pub const REMEDIATION: &str = "nico.homystack.com/remediation";
+
 /// Label on a Job in a workload cluster: the gate that it checks.
 pub const GATE: &str = "nico.homystack.com/gate";
 

@@ -10,6 +10,7 @@
 //! - [`etcd_backup`], [`etcd_restore`]: `EtcdBackup` and `EtcdRestore`, for the etcd of such a cluster
 //! - [`git_sync`]: `GitSync`, a directory of manifests that `nico server` keeps applied
 //! - [`node_change`]: the record of a node's update, restart, reboot or removal
+//! - [`remediation`]: the automatic repair of unhealthy nodes
 //! - [`condition`], [`reason`]: Kubernetes conditions and their reasons
 //! - [`labels`], [`names`], [`references`]: labels, annotations, validated names, object references
 //! - [`explanation`]: the state of a cluster in words; [`log`]: the Secret with the log of a failure
@@ -37,6 +38,7 @@ pub mod node_change;
 pub mod operator;
 pub mod reason;
 pub mod references;
+pub mod remediation;
 mod schema;
 
 pub use etcd_backup::{EtcdBackup, EtcdBackupSpec, EtcdBackupStatus};

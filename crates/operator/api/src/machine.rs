@@ -2,6 +2,7 @@
 
 mod facts;
 mod node;
+mod power;
 
 use std::collections::BTreeMap;
 
@@ -17,6 +18,7 @@ use crate::references::{PasswordReference, SecretReference};
 use crate::{condition, labels};
 pub use facts::{Disk, Facts, NixosFacts, OperatingSystem, TrialState, retain_identifying};
 pub use node::{NodeSettings, Taint, TaintEffect};
+pub use power::{BootMode, Ipmi, Plug, Power, PowerState, PowerStatus, Redfish, WakeOnLan};
 
 /// The address and SSH credentials of a host.
 #[derive(CustomResource, KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -126,6 +128,10 @@ pub struct MachineSpec {
     /// others alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<Box<NodeSettings>>,
+
+    /// The BMC or smart plug that switches the machine on and off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub power: Option<Box<Power>>,
 }
 
 /// An SSH jump host. Its SSH server must allow TCP forwarding (`AllowTcpForwarding`). NICO runs no
@@ -217,6 +223,9 @@ pub struct MachineStatus {
     /// Fingerprints (`SHA256:…`) of the host keys that are trusted for this machine.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ssh_host_key_fingerprints: Vec<String>,
+    /// The last answer of the power control.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub power: Option<PowerStatus>,
     /// Conditions `Reachable`, `HardwareInspected`, `Ready`, `NeedsCleanup` and `Duplicate`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "crate::schema::conditions")]
@@ -273,6 +282,28 @@ impl JumpHost {
 }
 
 impl Machine {
+    /// Returns the last answer of the power control, if the machine has one.
+    pub fn power(&self) -> Option<&PowerStatus> {
+        self.spec
+            .power
+            .as_ref()
+            .and(self.status.as_ref()?.power.as_ref())
+    }
+
+    /// Returns the last known state of the power.
+    pub fn power_state(&self) -> PowerState {
+        self.power().map(|it| it.state).unwrap_or_default()
+    }
+
+    /// Whether the last probe over SSH has succeeded. Unlike [`Self::is_discoverable`], this has no grace period.
+    pub fn responds(&self) -> bool {
+        let reachable = self
+            .status
+            .as_ref()
+            .and_then(|it| condition::find(&it.conditions, conditions::REACHABLE));
+        self.is_discoverable() && reachable.is_none_or(|it| it.status == "True")
+    }
+
     /// Returns the address to connect to: the one in the spec, unless the host has [moved](Self::moved_to).
     pub fn address(&self) -> Option<&str> {
         self.moved_to().or(self.spec.address())

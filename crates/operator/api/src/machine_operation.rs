@@ -22,7 +22,7 @@ use crate::references::LocalReference;
     derive = "Default",
     derive = "PartialEq",
     doc = "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, the \
-     removal or defragmentation of an etcd member, or joining a cluster.",
+     removal or defragmentation of an etcd member, joining a cluster, or switching its power.",
     printcolumn(
         name = "Machine",
         type_ = "string",
@@ -67,7 +67,7 @@ use crate::references::LocalReference;
 pub struct MachineOperationSpec {
     /// The Machine on which the operation runs, in the same namespace.
     pub machine_ref: LocalReference,
-    /// Type of the operation. If the Machine belongs to a cluster, every type but `Join` waits until
+    /// Type of the operation. If the Machine belongs to a cluster, every type but `Join` and `PowerOn` waits until
     /// it has passed the disruption check.
     #[serde(rename = "type")]
     pub type_: OperationType,
@@ -83,6 +83,14 @@ pub struct MachineOperationSpec {
     /// The other distributions do that by themselves when they start.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub renew_certificates: bool,
+
+    /// For `PowerOff` and `PowerCycle`: whether the power is cut without shutting the host down first.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub immediate: bool,
+
+    /// For `PowerOn` and `PowerCycle`: whether the BMC boots the machine from the network once.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub netboot: bool,
 }
 
 /// How a machine joins its cluster.
@@ -120,6 +128,12 @@ pub enum OperationType {
     Join,
     /// Compacts etcd, defragments the host's member, and disarms the alarm `NOSPACE`.
     DefragmentEtcd,
+    /// Switches the machine on.
+    PowerOn,
+    /// Switches the machine off. A cluster drains its Node first.
+    PowerOff,
+    /// Switches the machine off, and on again.
+    PowerCycle,
 }
 
 /// The progress and the result of an operation.
@@ -142,6 +156,9 @@ pub struct MachineOperationStatus {
     /// determine whether the host has already rebooted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot_id: Option<String>,
+    /// Time at which a `PowerCycle` saw the machine off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub powered_off_at: Option<Time>,
 }
 
 /// The progress of an operation.
@@ -161,22 +178,32 @@ pub enum OperationPhase {
 impl MachineOperationSpec {
     /// Returns the spec that defragments the etcd member of a Machine.
     pub fn defragmentation(machine: &str) -> Self {
+        Self::new(machine, OperationType::DefragmentEtcd)
+    }
+
+    /// Returns the spec of an operation without options.
+    pub fn new(machine: &str, type_: OperationType) -> Self {
         Self {
             machine_ref: LocalReference {
                 name: machine.to_owned(),
             },
-            type_: OperationType::DefragmentEtcd,
+            type_,
             ..Self::default()
         }
     }
 }
 
 impl OperationType {
+    /// Whether the operation uses the machine's power control.
+    pub fn is_power(self) -> bool {
+        matches!(self, Self::PowerOn | Self::PowerOff | Self::PowerCycle)
+    }
+
     /// Whether the operation takes the host's node down.
     pub fn is_disruptive(self) -> bool {
         match self {
-            Self::Reboot | Self::RestartKubernetes => true,
-            Self::RemoveEtcdMember | Self::Join | Self::DefragmentEtcd => false,
+            Self::Reboot | Self::RestartKubernetes | Self::PowerOff | Self::PowerCycle => true,
+            Self::RemoveEtcdMember | Self::Join | Self::DefragmentEtcd | Self::PowerOn => false,
         }
     }
 }

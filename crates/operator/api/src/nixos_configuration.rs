@@ -245,6 +245,14 @@ fn is_default_timeout(timeout: &Duration) -> bool {
     *timeout == default_confirm_timeout()
 }
 
+impl Activation {
+    /// Returns the time limit of a trial boot, with its default applied.
+    pub fn boot_timeout(&self) -> std::time::Duration {
+        self.boot_timeout
+            .map_or(std::time::Duration::from_mins(5), Into::into)
+    }
+}
+
 impl Default for Activation {
     fn default() -> Self {
         Self {
@@ -328,6 +336,9 @@ pub struct NixosConfigurationStatus {
     /// Set while the system has booted on trial, and becomes the boot default only once its Node is healthy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trial: Option<Trial>,
+    /// Time at which NICO rebooted the host into a new system. It stays until an apply succeeds or is rolled back.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rebooted_at: Option<Time>,
     /// systemd units that were failing both before and after the activation, and so caused no
     /// rollback. After a rollback, also the units that did not come back.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

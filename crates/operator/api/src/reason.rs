@@ -235,6 +235,7 @@ reasons! {
         EtcdMemberRemains = "The machine's etcd member has not been removed yet.",
         EtcdMemberInUse = "A MachineOperation would remove the etcd member of a machine that is still part of the cluster.",
         MaxUnavailable = "The number of unavailable workers has reached `rollout.maxUnavailableWorkers`.",
+        RemediationStopped = "An unhealthy node is not repaired, because that is not safe or no step is left.",
         VersionSkew = "A control plane node must be upgraded before a machine with a newer Kubernetes version can join.",
         BackupFirst = "etcd has to be backed up before a control plane node gets another Kubernetes version, or leaves.",
         RemovalNotApproved = "The cluster has `deletionProtection`, and the removal waits for `nico approve`.",
@@ -278,6 +279,7 @@ impl BlockerReason {
             | Self::MachinesMissing
             | Self::EtcdMemberInUse
             | Self::VersionSkew
+            | Self::RemediationStopped
             | Self::BackupFirst
             | Self::RemovalNotApproved
             | Self::OutsideWindow

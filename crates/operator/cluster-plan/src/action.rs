@@ -6,6 +6,7 @@ mod node_edit;
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::names::MachineName;
+use nico_api::remediation::Record;
 use nico_api::{EtcdBackup, MachineOperation, NixosConfiguration};
 use nico_distribution::Tokens;
 
@@ -253,6 +254,22 @@ pub enum Action {
         machine: MachineName,
         /// The operation.
         operation: Box<MachineOperation>,
+    },
+    /// Creates a MachineOperation that repairs a machine.
+    RequestRepair {
+        /// The machine that is unhealthy.
+        machine: MachineName,
+        /// The operation.
+        operation: Box<MachineOperation>,
+    },
+    /// Stores the progress of a remediation on its Machine.
+    RecordRemediation {
+        /// The machine.
+        machine: MachineName,
+        /// The progress.
+        record: Record,
+        /// The NixosConfiguration that is marked first, so that its removal does not reset the host.
+        abandoned: Option<String>,
     },
     /// Allows a MachineOperation to start.
     ApproveOperation {

@@ -40,10 +40,10 @@ pub fn join(cluster: &str, machine: &str, attempt: u32) -> String {
     shorten(format!("{cluster}-join-{machine}"), MAX_NAME - suffix.len()) + &suffix
 }
 
-/// Name of the MachineOperation that restarts a machine. `occasion` differs from one restart to the next.
-pub(crate) fn restart(cluster: &str, machine: &str, occasion: &str) -> String {
+/// Name of the MachineOperation that restarts or repairs a machine. `occasion` differs from one to the next.
+pub(crate) fn operation(cluster: &str, verb: &str, machine: &str, occasion: &str) -> String {
     let hash = &hex(&Sha256::digest(occasion))[..6];
-    shorten(format!("{cluster}-restart-{machine}-{hash}"), MAX_NAME)
+    shorten(format!("{cluster}-{verb}-{machine}-{hash}"), MAX_NAME)
 }
 
 /// The number of the attempt in a name from [`join`].

@@ -74,6 +74,7 @@ impl Plan {
             | Action::DeleteConfiguration { machine, .. }
             | Action::ApproveOperation { machine, .. }
             | Action::RequestRestart { machine, .. }
+            | Action::RequestRepair { machine, .. }
             | Action::EndTrial { machine, .. }
             | Action::RecordOperationHealth { machine, .. } => is_inspected(machine.as_str()),
             // Workers are exempt, or each of their joins would inspect all the others that wait.

@@ -203,6 +203,14 @@ impl<'a> Executor<'a> {
                 ..
             } => self.evict(namespace, name, uid).await,
             Action::EditNode { node, edit, .. } => self.edit_node(node, edit).await,
+            Action::RecordRemediation {
+                machine,
+                record,
+                abandoned,
+            } => {
+                self.record_remediation(machine, record, abandoned.as_deref())
+                    .await
+            }
             Action::RestoreNode { node, uncordon, .. } => self.restore(node, *uncordon).await,
             Action::DeleteNode { expires, .. } if *expires <= Timestamp::now() => {
                 Err(ExecuteError::PermitExpired)
@@ -216,6 +224,7 @@ impl<'a> Executor<'a> {
                 delete(&secrets, name, uid).await
             }
             Action::RemoveEtcdMember { operation, .. }
+            | Action::RequestRepair { operation, .. }
             | Action::RequestJoin { operation, .. }
             | Action::RequestDefragmentation { operation, .. }
             | Action::RequestRestart { operation, .. } => self.create_if_absent(&**operation).await,

@@ -152,7 +152,11 @@ impl Notifier {
         let report = report(snapshot, Timestamp::now()).clusters.pop()?;
         let sync = managed_by(&self.cluster.metadata)
             .and_then(|it| snapshot.syncs.get(&report.namespace, it));
-        Some(Topics::of(&self.cluster, &report, sync))
+        let mut topics = Topics::of(&self.cluster, &report, sync);
+        for machine in snapshot.machines.iter() {
+            topics.add_remediation(&report.name, machine);
+        }
+        Some(topics)
     }
 
     /// A message is stored before it is sent, and removed afterwards, so a restart can repeat it but not lose it.

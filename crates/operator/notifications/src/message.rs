@@ -18,6 +18,7 @@ pub(crate) enum Kind {
     ClusterBack,
     BackupFailed,
     ApprovalAwaited,
+    Remediation,
     Problem,
     Test,
     Status(CommitState),

@@ -7,7 +7,8 @@ use nico_api::explanation::{Level, Notice};
 use nico_api::kubernetes_cluster::conditions::{BACKED_UP, READY};
 use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult};
 use nico_api::reason::{ClusterReason, SyncReason};
-use nico_api::{GitSync, KubernetesCluster, condition, labels};
+use nico_api::remediation::Record;
+use nico_api::{GitSync, KubernetesCluster, Machine, condition, labels};
 use nico_clusters::report::status::ClusterReport;
 
 use crate::message::{CommitState, Kind, Message};
@@ -170,6 +171,26 @@ impl Topics {
             delay,
             is_past: false,
         })
+    }
+
+    /// The record outlasts a machine's membership, so its replacement is reported too.
+    pub(crate) fn add_remediation(&mut self, cluster: &str, machine: &Machine) {
+        let (record, name) = (Record::of(machine), machine.name_any());
+        if let Some((step, at)) = record.last.filter(|_| record.cluster == cluster) {
+            let notice = Notice {
+                level: Level::Warning,
+                what: step.describe(&name),
+                machines: vec![name.clone()],
+                ..Notice::default()
+            };
+            self.add(
+                format!("remediation {name} {at}"),
+                Kind::Remediation,
+                &notice,
+                0,
+            )
+            .is_past = true;
+        }
     }
 
     fn add_deployment(&mut self, entry: &HistoryEntry, report: &ClusterReport, is_past: bool) {

@@ -34,6 +34,11 @@ pub(crate) fn invalid(object: &Value) -> Vec<(String, String)> {
             "spec.rollout.maxUnavailableWorkers",
         ))
         .chain(invalid_groups(spec))
+        .chain(invalid_limit(
+            &spec["remediation"]["maxUnhealthy"],
+            "spec.remediation.maxUnhealthy",
+        ))
+        .chain(passwords_in_power(spec))
         .chain(crate::nodes::invalid(spec))
         .chain(invalid_version(spec))
         .chain(invalid_rollout_fields(object))
@@ -96,6 +101,27 @@ fn invalid_limit(limit: &Value, field: &str) -> Option<(String, String)> {
         printable(&limit.to_string())
     );
     (!is_valid).then_some((field.to_owned(), problem))
+}
+
+fn passwords_in_power(spec: &Value) -> impl Iterator<Item = (String, String)> {
+    let fields = [
+        ("redfish", "address"),
+        ("http", "onURL"),
+        ("http", "offURL"),
+        ("http", "stateURL"),
+    ];
+    fields.into_iter().filter_map(|(kind, name)| {
+        let (url, field) = (
+            &spec["power"][kind][name],
+            format!("spec.power.{kind}.{name}"),
+        );
+        let in_query = url
+            .as_str()?
+            .replace("password={password}", "")
+            .contains("password=");
+        let problem = format!("{field} has a password; write {{password}}, and use credentialsRef");
+        password_in_url(url, &field).or(in_query.then_some((field, problem)))
+    })
 }
 
 fn invalid_groups(spec: &Value) -> impl Iterator<Item = (String, String)> {

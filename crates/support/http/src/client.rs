@@ -44,6 +44,15 @@ impl Client {
         }
     }
 
+    /// Creates a client for a device in the local network: it uses no proxy, and has its own rules for certificates.
+    pub fn direct(tls: ClientConfig, timeout: Duration) -> Self {
+        Self {
+            environment: BTreeMap::new(),
+            timeout,
+            tls: OnceLock::from(Ok(tls)),
+        }
+    }
+
     /// Creates a client with the same settings that also trusts the CAs in `ca`, and presents `identity`, a client
     /// certificate and its private key. All are PEM.
     ///

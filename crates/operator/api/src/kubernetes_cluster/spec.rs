@@ -17,6 +17,7 @@ use super::status::KubernetesClusterStatus;
 use crate::etcd_backup::BackupPolicy;
 use crate::nixos_configuration::{Delivery, RebootPolicy};
 use crate::references::LocalReference;
+use crate::remediation::Remediation;
 
 /// The desired state of a workload cluster.
 #[derive(CustomResource, KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -192,6 +193,11 @@ pub struct KubernetesClusterSpec {
     /// cluster has maintenance windows, it waits for one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub defragment_etcd: bool,
+
+    /// If set, even to `{}`, NICO repairs a node that stays unhealthy: it restarts Kubernetes, reboots, power-cycles, and
+    /// finally replaces it with a spare.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remediation: Option<Box<Remediation>>,
 
     /// The services that receive notifications and commit statuses.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -176,6 +176,8 @@ pub enum Change {
     Defragment,
     /// The machine's Node gets a taint that evicts Pods.
     Taint,
+    /// The unhealthy machine is repaired.
+    Remediate,
 }
 
 /// Status of the API server on one control plane node.

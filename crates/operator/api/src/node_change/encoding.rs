@@ -87,7 +87,9 @@ impl NodeChange {
         let created = operation.creation_timestamp().map(|it| it.0);
         Self {
             kind: match operation.spec.type_ {
-                OperationType::Reboot => Kind::Reboot,
+                OperationType::Reboot | OperationType::PowerOff | OperationType::PowerCycle => {
+                    Kind::Reboot
+                }
                 OperationType::RemoveEtcdMember => Kind::Removal,
                 _ => Kind::Restart,
             },

@@ -293,6 +293,8 @@ Self::RetryConfiguration { machine, name, .. } => step(
                 format!("{machine} is being drained, and nothing blocks the eviction"),
             ),
             Self::EditNode { machine, node, edit } => step(Some(machine), format!("update Node {node}"), format!("it {}", edit.describe().join(", "))),
+Self::RequestRepair { machine, operation } => step(Some(machine), format!("request {:?} for {}", operation.spec.type_, operation.spec.machine_ref.name), format!("{machine} is unhealthy")),
+Self::RecordRemediation { machine, record, .. } => step(Some(machine), format!("record the remediation of {machine}"), record.step().map_or("its health has changed".to_owned(), |it| it.describe(machine.as_str()))),
 Self::RestoreNode {
                 machine,
                 node,

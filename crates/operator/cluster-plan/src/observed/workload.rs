@@ -199,6 +199,8 @@ pub struct Node {
     pub addresses: Vec<String>,
     /// Whether the `Ready` condition is `True`.
     pub ready: bool,
+    /// The last transition of that condition, by the clock of the workload cluster.
+    pub ready_changed: Option<Timestamp>,
     /// The reason why the Node is not Ready.
     pub message: String,
     /// Whether the Node is cordoned.

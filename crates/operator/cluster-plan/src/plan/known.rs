@@ -25,6 +25,7 @@ pub(crate) mod node_state;
 pub(crate) mod nodeless;
 pub(crate) mod place;
 pub(crate) mod placement;
+pub(crate) mod power;
 pub(crate) mod progress;
 pub mod readiness;
 pub(crate) mod revision;

@@ -17,6 +17,7 @@ pub(crate) mod input;
 pub(crate) mod join_rules;
 pub(crate) mod order;
 pub(crate) mod outage;
+pub(crate) mod remediation_rules;
 pub(crate) mod removal_rules;
 pub(crate) mod restart_rules;
 pub(crate) mod stage;

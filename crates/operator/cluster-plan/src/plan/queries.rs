@@ -58,6 +58,12 @@ pub fn is_rollout_in_progress(observed: &Observed, now: Timestamp) -> bool {
     };
     let mut blockers = observed.cluster.status.iter().flat_map(|it| &it.blockers);
     observed.configurations.values().any(changes)
+        || observed.cluster.spec.remediation.is_some()
+            && observed
+                .cluster
+                .status
+                .iter()
+                .any(|it| !it.unhealthy_nodes.is_empty())
         || blockers.any(|it| it.change == Change::Taint)
         || (observed.inspections.values().flatten()).any(|host| host.needs_join)
         || selection.control_plane.members.iter().any(is_to_join)

@@ -244,6 +244,7 @@ impl NodeObject {
             uid: format!("uid-of-{name}"),
             addresses: vec![],
             ready: self.reports_ready,
+            ready_changed: None,
             message: "kubelet stopped posting status".to_owned(),
             unschedulable: self.unschedulable,
             is_tainted: self.is_tainted,

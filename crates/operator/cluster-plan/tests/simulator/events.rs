@@ -232,6 +232,8 @@ pub(crate) enum Event {
     UseCanaries,
     /// A user declares or removes a `NoExecute` taint.
     ToggleTaint(usize),
+    /// All machines get power control, and all clusters remediation.
+    UseRemediation,
 }
 
 /// The control plane or the data plane (the workers) of a cluster.

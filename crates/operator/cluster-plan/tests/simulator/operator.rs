@@ -178,6 +178,7 @@ impl World {
                     labels.insert(labels::CLUSTER.to_owned(), name);
                     labels.insert(labels::ROLE.to_owned(), role.to_string());
                     let annotations = machine.annotations_mut();
+                    annotations.remove(labels::REMEDIATION);
                     annotations.insert(labels::CLUSTER_UID.to_owned(), uid);
                 });
             }
@@ -287,6 +288,11 @@ impl World {
                     node.unschedulable |= *cordon;
                 }
             }
+            Action::RecordRemediation {
+                machine,
+                record,
+                abandoned,
+            } => self.record_remediation(number, machine, record, abandoned.as_ref()),
             Action::EditNode { machine, edit, .. } => {
                 if let Some(node) = self.clusters[number].nodes.get_mut(machine) {
                     edit.apply(std::sync::Arc::make_mut(&mut node.settings));
@@ -310,6 +316,7 @@ impl World {
                 }
             }
             Action::RemoveEtcdMember { operation, .. }
+            | Action::RequestRepair { operation, .. }
             | Action::RequestDefragmentation { operation, .. }
             | Action::RequestRestart { operation, .. } => {
                 self.approvals.insert(operation.name_any(), decision);
@@ -476,6 +483,9 @@ fn short(action: &Action) -> String {
             configuration.name_any()
         ),
         Action::RequestRestart { machine, .. } => format!("restart {machine}"),
+        Action::RequestRepair { machine, operation } => {
+            format!("{:?} for {machine}", operation.spec.type_)
+        }
         Action::DrainNode { machine, .. } => format!("drain {machine}"),
         Action::EvictPod { machine, .. } => format!("evict from {machine}"),
         Action::RestoreNode { machine, .. } => format!("restore Node {machine}"),

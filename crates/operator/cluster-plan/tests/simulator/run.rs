@@ -106,6 +106,9 @@ impl Script {
             }
             events.insert(0, Event::UseRacks);
         }
+        if seed % 7 == 6 {
+            events.insert(0, Event::UseRemediation);
+        }
         let last = ROLLBACK.into_iter().filter(|_| seed.is_multiple_of(25));
         let fails_late = seed % 20 == 1;
         if fails_late {

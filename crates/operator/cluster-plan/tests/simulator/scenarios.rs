@@ -5,6 +5,7 @@ mod deletions;
 mod phases;
 mod placement;
 mod rare;
+mod remediation;
 mod repairs;
 mod upkeep;
 

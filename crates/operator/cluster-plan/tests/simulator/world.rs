@@ -10,6 +10,7 @@ mod machine_controllers;
 mod manual_changes;
 mod operations;
 mod placement;
+mod power;
 mod upkeep;
 mod waits;
 

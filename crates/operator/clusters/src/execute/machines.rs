@@ -3,6 +3,7 @@
 use kube::ResourceExt;
 use kube::api::Patch;
 use nico_api::names::MachineName;
+use nico_api::remediation::Record;
 use nico_api::{Machine, labels};
 use serde_json::{Value, json};
 
@@ -25,7 +26,7 @@ impl Executor<'_> {
             &json!({"metadata": {
                 "resourceVersion": version,
                 "labels": {labels::CLUSTER: cluster, labels::ROLE: role.as_str()},
-                "annotations": {labels::CLUSTER_UID: self.cluster.uid()},
+                "annotations": {labels::CLUSTER_UID: self.cluster.uid(), labels::REMEDIATION: null},
             }}),
         )
         .await
@@ -64,6 +65,23 @@ impl Executor<'_> {
                 "resourceVersion": version,
                 "annotations": {labels::FULL_INSTALLATION_APPLIED: configuration},
             }}),
+        )
+        .await
+    }
+
+    pub(super) async fn record_remediation(
+        &self,
+        machine: &MachineName,
+        record: &Record,
+        abandoned: Option<&str>,
+    ) -> Result<(), ExecuteError> {
+        if let Some(name) = abandoned {
+            self.annotate_configuration(name, labels::FORCE_REMOVE, Some("true"))
+                .await?;
+        }
+        self.patch_machine(
+            machine,
+            &json!({"metadata": {"annotations": {labels::REMEDIATION: record.to_json()}}}),
         )
         .await
     }

@@ -10,6 +10,7 @@ mod grouping;
 mod hosts;
 mod protection;
 mod ranking;
+mod remediation;
 mod requests;
 mod restarts;
 mod waits;

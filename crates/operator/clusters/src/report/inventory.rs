@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use nico_api::explanation::Explanation;
+use nico_api::machine::PowerState;
 use nico_api::machine::conditions::{REACHABLE, READY};
 use nico_api::reason::ConfigurationReason;
 use nico_api::{Machine, condition, labels};
@@ -148,6 +149,14 @@ pub fn report(snapshot: &Snapshot, status: &StatusReport) -> Inventory {
         {
             *reason = format!("{reason}\n{log}");
         }
+        let power = machine
+            .power()
+            .filter(|_| machine.spec.power.iter().all(|it| it.wake_on_lan.is_none()));
+        reasons.extend(
+            power
+                .and_then(|it| it.message.as_ref())
+                .map(|it| format!("power control: {it}")),
+        );
         reasons.extend(machine.moved_to().map(|it| {
             format!("it has moved to {it}; set ipAddress in Git, and create a DHCP reservation")
         }));
@@ -193,6 +202,14 @@ fn state(
 ) -> (String, Tone, Vec<String>) {
     let of = |state: &str, tone, reason: &str| (state.to_owned(), tone, vec![reason.to_owned()]);
     let conditions = machine.status.as_ref().map_or(&[][..], |it| &it.conditions);
+    if machine.power_state() == PowerState::PoweredOff {
+        let tone = if member.is_some() {
+            Tone::Bad
+        } else {
+            Tone::Plain
+        };
+        return of("Off", tone, "it is switched off");
+    }
     if let Some(unreachable) =
         condition::find(conditions, REACHABLE).filter(|it| it.status == "False")
     {

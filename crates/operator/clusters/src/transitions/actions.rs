@@ -1,5 +1,6 @@
 //! The Events of performed actions.
 
+use nico_api::machine_operation::OperationType;
 use nico_api::node_change::NodeChange;
 use nico_runtime::events::{Event, EventKind};
 
@@ -145,6 +146,20 @@ pub fn of_action(action: &Action) -> Option<Event> {
             "Update",
             format!("Node {node} {}", edit.describe().join(", ")),
         ),
+        Action::RecordRemediation {
+            machine, record, ..
+        } => Some(warning(
+            "NodeRemediating",
+            record.step()?.describe(machine.as_str()),
+        )),
+        Action::RequestRepair { machine, operation }
+            if operation.spec.type_ == OperationType::PowerCycle =>
+        {
+            Some(warning(
+                "TrialBootFrozen",
+                format!("power-cycling {machine} into its previous system"),
+            ))
+        }
         Action::DrainNode { machine, .. } => normal(
             "NodeDraining",
             "Drain",

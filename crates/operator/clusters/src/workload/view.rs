@@ -91,6 +91,8 @@ fn summary(node: &KubernetesNode) -> Node {
         uid: node.uid().unwrap_or_default(),
         addresses: addresses.collect(),
         ready: is_up(node),
+        ready_changed: condition(node, "Ready")
+            .and_then(|it| Some(it.last_transition_time.as_ref()?.0)),
         message: condition(node, "Ready")
             .and_then(|ready| ready.message.clone().or_else(|| ready.reason.clone()))
             .unwrap_or_else(|| "the Node has no Ready condition".to_owned()),

@@ -5,6 +5,7 @@ mod adding;
 mod destination;
 mod join_token;
 mod netboot;
+mod power;
 mod reboot;
 mod removal;
 mod renaming;

@@ -56,7 +56,10 @@ impl Fleet {
     }
 
     /// Finds the cluster that a Machine's label refers to. The label has a shortened form of a long name.
-    async fn cluster_with_label(&self, label: &str) -> Result<Option<KubernetesCluster>, Error> {
+    pub(super) async fn cluster_with_label(
+        &self,
+        label: &str,
+    ) -> Result<Option<KubernetesCluster>, Error> {
         if let Some(cluster) = self.clusters().get_opt(label).await? {
             return Ok(Some(cluster));
         }
@@ -129,7 +132,7 @@ impl Fleet {
 
     /// Deletes a pending operation. Returns `false` without deleting it if it has changed since it was read,
     /// because the reboot may then have started.
-    async fn withdraw(&self, operation: &MachineOperation) -> Result<bool, Error> {
+    pub(super) async fn withdraw(&self, operation: &MachineOperation) -> Result<bool, Error> {
         let unchanged = DeleteParams::default().preconditions(Preconditions {
             uid: operation.uid(),
             resource_version: operation.resource_version(),
@@ -146,7 +149,7 @@ impl Fleet {
         Api::namespaced(self.client.clone(), &self.namespace)
     }
 
-    fn operations(&self) -> Api<MachineOperation> {
+    pub(super) fn operations(&self) -> Api<MachineOperation> {
         Api::namespaced(self.client.clone(), &self.namespace)
     }
 }
@@ -194,7 +197,7 @@ fn reason_to_withdraw(
     })
 }
 
-fn message(operation: &MachineOperation) -> Option<String> {
+pub(super) fn message(operation: &MachineOperation) -> Option<String> {
     let message = operation.status.as_ref()?.message.as_deref();
     message.map(printable)
 }

@@ -22,7 +22,6 @@ use crate::hash::FieldHash;
 use crate::nix::Provenance;
 
 const DEFAULT_MIN_HEALTHY_TIME: Duration = Duration::from_secs(10);
-const DEFAULT_BOOT_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// The purpose of changing a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -176,9 +175,7 @@ impl Request {
             },
             // Nothing would look after the trial of a machine that has been released.
             boot_timeout: match purpose {
-                Purpose::Install => activation
-                    .boot_timeout
-                    .map_or(DEFAULT_BOOT_TIMEOUT, Into::into),
+                Purpose::Install => activation.boot_timeout(),
                 Purpose::Remove => Duration::ZERO,
             },
             rollback: activation.rollback,

@@ -226,6 +226,7 @@ impl Progress {
     /// Records that the host is rebooting into the confirmed system.
     pub(super) fn rebooting(&mut self, is_new_kernel: bool, now: Timestamp) {
         self.note_reboot(Reboot::Requested);
+        self.status.rebooted_at = Some(Time(now));
         let message = if is_new_kernel {
             "rebooting the host into the new kernel"
         } else {
@@ -286,6 +287,7 @@ impl Progress {
             attempt.message = Some(failure.message.clone());
             attempt.failures = Some(attempt.failures.unwrap_or_default().saturating_add(1));
             if failure.is_rolled_back {
+                self.status.rebooted_at = None;
                 attempt.outcome = Some(Outcome::RolledBack);
                 attempt.rollbacks = Some(attempt.rollbacks.unwrap_or_default().saturating_add(1));
             }
@@ -345,6 +347,7 @@ impl Progress {
     }
 
     fn end_attempt(&mut self, now: Timestamp) {
+        self.status.rebooted_at = None;
         if let Some(attempt) = &mut self.status.last_attempt {
             attempt.step = Some(Step::Record);
             attempt.finished_at = Some(Time(now));

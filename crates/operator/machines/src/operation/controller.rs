@@ -9,6 +9,7 @@ use kube::api::ListParams;
 use kube::runtime::controller::Action;
 use kube::runtime::{Controller, watcher};
 use kube::{Api, ResourceExt};
+use nico_power::PowerControl;
 use nico_runtime::backoff::Backoff;
 use nico_runtime::category::{Categorized, Category};
 use nico_runtime::causes::chain;
@@ -16,10 +17,10 @@ use nico_runtime::context::Context;
 use nico_runtime::shutdown::before_sync;
 use nico_ssh::Access;
 
-use super::Guarded;
 use super::execute::execute;
 use super::observe::{inspect_host, observe};
 use super::plan::{Plan, plan, plan_for_host};
+use super::{Guarded, power};
 use crate::host_lock::HostLocks;
 use crate::metrics::ReconcileMetrics;
 
@@ -34,6 +35,7 @@ const CONFLICT_DELAY: Duration = Duration::from_millis(200);
 
 /// The dependencies of a reconcile.
 struct Reconciler {
+    power: PowerControl,
     context: Context,
     access: Access,
     locks: HostLocks,
@@ -54,7 +56,9 @@ pub(crate) async fn run(
     if installed.await.is_none() {
         return;
     }
+    let power = PowerControl::new(context.clone());
     let reconciler = Arc::new(Reconciler {
+        power: power.clone(),
         context,
         access,
         locks,
@@ -66,6 +70,7 @@ pub(crate) async fn run(
         .graceful_shutdown_on(shutdown.clone().cancelled_owned())
         .run(reconcile, error_policy, reconciler)
         .take_until(before_sync(shutdown, store))
+        .take_until(Box::pin(power.monitor()))
         .for_each(|result| async move {
             if let Err(error) = result {
                 tracing::debug!(%error, "MachineOperation reconcile failed");
@@ -129,6 +134,18 @@ impl Reconciler {
         let operation = &observed.operation;
         let (step, session) = match plan(&observed, Timestamp::now()) {
             Plan::Step(step) => (step, None),
+            Plan::ReadPower(machine) => {
+                let work = Box::pin(power::advance(
+                    &self.power,
+                    &self.access,
+                    operation,
+                    machine,
+                ));
+                let Some(step) = self.context.fence.while_open(work).await else {
+                    return Ok(Some(CONFLICT_DELAY));
+                };
+                (step?, None)
+            }
             Plan::InspectHost(machine) => {
                 let (session, host) = match inspect_host(&self.access, machine).await {
                     Ok((session, host)) => (Some(session), Ok(host)),

@@ -14,6 +14,7 @@ use nico_distribution::JoinRole;
 use nico_etcd::MemberId;
 
 mod join;
+pub(super) mod power;
 
 /// A running operation fails after this time.
 const TIMEOUT: Duration = Duration::from_secs(15 * 60);
@@ -73,6 +74,8 @@ pub(super) enum Plan<'a> {
     Step(Step),
     /// The step depends on the host: see [`plan_for_host`].
     InspectHost(&'a Machine),
+    /// The step depends on the power control: see [`power::next`].
+    ReadPower(&'a Machine),
 }
 
 /// The next step of an operation.
@@ -151,6 +154,9 @@ pub(super) fn plan(observed: &Observed, now: Timestamp) -> Plan<'_> {
         let message = "Not run: the Machine was released or recreated before its cluster approved the operation";
         return report(finished(operation, OperationPhase::Failed, message, now));
     }
+    if operation.spec.type_.is_power() {
+        return power::waits(observed, machine, now).map_or(Plan::ReadPower(machine), report);
+    }
     if let Some(status) = stopped_join(observed, machine, now) {
         return report(status);
     }
@@ -193,8 +199,10 @@ fn stopped_join(
 
 /// Returns whether the operation would disrupt a cluster without its approval.
 pub(super) fn lacks_approval(operation: &MachineOperation, machine: &Machine) -> bool {
-    operation.spec.type_ != OperationType::Join
-        && machine.label(labels::CLUSTER).is_some()
+    !matches!(
+        operation.spec.type_,
+        OperationType::Join | OperationType::PowerOn
+    ) && machine.label(labels::CLUSTER).is_some()
         && !operation.is_approved()
 }
 
@@ -248,6 +256,7 @@ pub(super) fn plan_for_host(
             message: Some(describe(&command)),
             started_at: Some(Time(now)),
             finished_at: None,
+            powered_off_at: None,
             boot_id: Some(host.boot_id.clone()),
         });
     }
@@ -301,6 +310,9 @@ fn command(operation: &MachineOperation, host: &Host) -> Result<Command, &'stati
             let member = spec.etcd_member.as_ref().and_then(|id| id.parse().ok());
             let fault = "spec.etcdMember is not the hexadecimal ID of a member";
             Command::RemoveEtcdMember(member.ok_or(fault)?)
+        }
+        OperationType::PowerOn | OperationType::PowerOff | OperationType::PowerCycle => {
+            return Err("this type runs no command");
         }
         OperationType::DefragmentEtcd => Command::DefragmentEtcd,
         OperationType::Join => {
@@ -367,7 +379,7 @@ fn waiting(operation: &MachineOperation, message: &str, now: Timestamp) -> Machi
     }
 }
 
-fn finished(
+pub(super) fn finished(
     operation: &MachineOperation,
     phase: OperationPhase,
     message: &str,

@@ -198,6 +198,7 @@ fn step_actions(cluster: &ClusterPreview, step: &Step) -> String {
     let main = match step.change {
         Change::Join => "join",
         Change::Remove => "remove",
+        Change::Remediate => "repair",
         Change::Taint => "taint",
         Change::Defragment => "defragment",
         Change::Update | Change::Reboot => "activate",

@@ -66,7 +66,7 @@ impl<'a> World<'a> {
         now: Timestamp,
     ) -> Self {
         let cluster = &mut observed.cluster;
-        cluster.spec.paused = false;
+        (cluster.spec.paused, cluster.spec.remediation) = (false, None);
         (cluster.spec.deletion_protection, cluster.spec.backup) = (false, None);
         cluster.annotations_mut().remove(labels::PAUSED);
         cluster.annotations_mut().remove(labels::RESTART);

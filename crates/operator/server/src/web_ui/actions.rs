@@ -21,12 +21,11 @@ use nico_runtime::causes::chain;
 use nico_runtime::events::Events;
 
 use super::components::path;
-use super::creation;
 use super::draft::Draft;
 use super::error::RequestError;
 use super::session::Session;
 use super::state::{WebUi, is_cached};
-use super::{removal, revisions, route};
+use super::{creation, removal, revisions, route};
 use crate::audit::TARGET;
 
 /// The reporting controller of the Events that the web UI publishes.
@@ -72,7 +71,7 @@ pub(super) async fn on_machine(
     let result = form.change_machine(&namespace, &name).await;
     form.answer(
         &path("machines", &namespace, &name),
-        &["reboot", "remove"],
+        &["reboot", "remove", "power-off", "power-cycle"],
         result,
     )
     .await
@@ -229,6 +228,11 @@ impl Submission {
                     "RebootRequested",
                     "requested the reboot".to_owned(),
                 )
+            }
+            action if action.starts_with("power-") => {
+                return super::power::switch(fleet, name, fields)
+                    .await
+                    .map(|()| back);
             }
             "remove" => return self.remove(namespace, name).await,
             _ => return Err(RequestError::NotFound),

@@ -16,6 +16,7 @@ mod host;
 mod layout;
 mod live;
 mod login;
+mod power;
 mod push;
 mod removal;
 mod repository;

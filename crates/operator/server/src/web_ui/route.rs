@@ -51,7 +51,8 @@ pub(super) fn refresh(path: &str) -> Refresh {
             _,
             _,
             _,
-            "diff" | "rollback" | "end-rollback" | "remove" | "reboot",
+            "diff" | "rollback" | "end-rollback" | "remove" | "reboot" | "power-off"
+            | "power-cycle",
         ]
         | ["ui", "access", _] => Refresh::Never,
         _ => Refresh::OnChange,
@@ -227,6 +228,8 @@ async fn machine(
             };
             Some(reports.build_log(entry, secret.as_ref().and_then(log::read_build)))
         }
+        ["power-off"] => Some(reports.confirm_power(entry, "power-off", "Switch off")),
+        ["power-cycle"] => Some(reports.confirm_power(entry, "power-cycle", "Power-cycle")),
         ["reboot"] => Some(reports.confirm_reboot(entry)),
         ["remove"] => {
             Some(reports.confirm_removal(entry, &removal::plan(ui, session, namespace, name).await))

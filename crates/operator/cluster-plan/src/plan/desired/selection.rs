@@ -16,6 +16,7 @@
 //! - [`mismatch`]: replaces members that no longer match the selector
 //! - [`domains`]: spreads machines over failure domains
 //! - [`precedence`]: precedence between clusters
+//! - [`spares`]: replacements for failed machines
 //! - [`shortage`]: the messages about missing machines
 
 mod candidates;
@@ -24,6 +25,7 @@ mod mismatch;
 mod plane;
 mod precedence;
 mod shortage;
+mod spares;
 
 use std::collections::BTreeSet;
 
@@ -37,6 +39,8 @@ use candidates::names;
 pub use mismatch::Kept;
 use plane::{PlaneCandidates, examine};
 pub use shortage::Shortage;
+pub use spares::Spare;
+pub(crate) use spares::spares;
 
 /// The machines of a cluster, and the claims to make or release.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

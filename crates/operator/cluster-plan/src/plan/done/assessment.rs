@@ -173,6 +173,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
     let is_requested = |operation: &&MachineOperation| {
         operation.labels().get(labels::CLUSTER) == Some(&cluster_label)
             && !operation.spec.type_.is_disruptive()
+            && !operation.spec.type_.is_power()
             || is_defragmenting(operation)
     };
     // The machines of an adopted cluster do not leave it; see `deletion::release_unlisted`.
@@ -208,6 +209,8 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         strategy: &strategy,
         gates: if skips_gates { &[] } else { &strategy.gates },
         skips_soak: skips_gates,
+        remediation: observed.cluster.spec.remediation.as_deref(),
+        spares: &selection::spares(inventory),
         closed_window: closed_window.as_ref(),
         attempt: &attempt.hash,
         commit: target.as_ref().map(|it| &*it.commit),

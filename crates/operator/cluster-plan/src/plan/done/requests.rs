@@ -1,5 +1,6 @@
 //! Builds the MachineOperations that a cluster creates.
 
+use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::machine_operation::{Join, JoinRole, MachineOperationSpec, OperationType};
 use nico_api::names::MachineName;
@@ -73,12 +74,41 @@ pub(crate) fn restart(
     let earlier = inventory.get(machine).operations.iter();
     let earlier = earlier.filter(|it| it.annotations().contains_key(labels::RESTART));
     let occasion = earlier.fold(need.id.clone(), |text, it| text + &it.name_any());
-    let name = naming::restart(&inventory.observed.name(), machine.as_str(), &occasion);
+    let name = naming::operation(
+        &inventory.observed.name(),
+        "restart",
+        machine.as_str(),
+        &occasion,
+    );
     let mut operation = owned_operation(inventory.observed, &name, spec);
     operation
         .annotations_mut()
         .insert(labels::RESTART.to_owned(), need.id.clone());
     approved(operation, permit, check.clone())
+}
+
+/// The operation that repairs a machine on one occasion.
+pub(crate) fn repair(
+    observed: &Observed,
+    machine: &MachineName,
+    (type_, permit): (OperationType, Option<Permit>),
+    occasion: Timestamp,
+) -> MachineOperation {
+    let spec = MachineOperationSpec {
+        immediate: type_.is_power(),
+        ..MachineOperationSpec::new(machine.as_str(), type_)
+    };
+    let name = naming::operation(
+        &observed.name(),
+        "repair",
+        machine.as_str(),
+        &format!("{type_:?} {occasion}"),
+    );
+    let operation = owned_operation(observed, &name, spec);
+    match permit {
+        Some(permit) => approved(operation, permit, HealthCheck::default()),
+        None => operation,
+    }
 }
 
 fn approved(

@@ -16,6 +16,7 @@
 //! - [`membership`], [`defragmenting`]: the changes of etcd
 //! - [`trials`]: the verdict on a system that has booted once
 //! - [`nodes`]: labels, annotations and taints
+//! - [`power`], [`remediation`]: machines that are switched off, and the repair of unhealthy ones
 //! - [`conversion`]: the action for each [`Move`]
 
 mod blame;
@@ -32,17 +33,22 @@ mod membership;
 mod nodes;
 mod permits;
 mod phases;
+mod power;
 mod reconfigure;
+mod remediation;
 mod restarts;
 mod state;
 mod trials;
 mod turns;
 mod update;
 
+use k8s_openapi::jiff::Timestamp;
 use nico_api::kubernetes_cluster::{Change, VersionChange};
+use nico_api::machine_operation::OperationType;
 use nico_api::names::MachineName;
 use nico_api::node_change::Failure;
 use nico_api::node_change::health_check::HealthCheck;
+use nico_api::remediation::Record;
 use nico_etcd::MemberId;
 
 use crate::action::{Action, NodeEdit, NodeRemoval};
@@ -126,6 +132,10 @@ pub enum Move {
     Renew(Permit),
     /// Gives the machine's Node a taint that evicts Pods.
     Taint(NodeEdit, Permit),
+    /// Creates a MachineOperation that repairs the machine, at most once for the same time.
+    Repair(Repair, Timestamp),
+    /// Stores the progress of a remediation.
+    RecordRemediation(Record),
     /// Approves an operation.
     Approve(Box<Operation>, Permit),
     /// Stores the progress of the health check.
@@ -162,6 +172,15 @@ pub enum Move {
     Act(Action),
 }
 
+/// An operation with which NICO repairs a machine.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Repair {
+    /// Takes the machine down.
+    Disrupt(OperationType, Permit),
+    /// Switches on the machine, or a spare.
+    PowerOn(MachineName),
+}
+
 /// Collects the steps and blockers of one plan.
 struct Planner<'a> {
     cluster: ClusterState<'a>,
@@ -191,7 +210,11 @@ impl Planner<'_> {
     fn has_move(&self, machine: &MachineState) -> bool {
         let mut moves = self.moves.iter();
         moves.any(|(name, step)| {
-            *name == machine.machine && !matches!(step, Move::Act(Action::EditNode { .. }))
+            *name == machine.machine
+                && !matches!(
+                    step,
+                    Move::Act(Action::EditNode { .. }) | Move::RecordRemediation(_)
+                )
         })
     }
 
@@ -250,9 +273,11 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
     reconfigure::plan(&mut planner);
     joining::plan(&mut planner);
     let restarts = restarts::plan(&mut planner, failure.is_some());
+    power::plan(&mut planner);
     nodes::plan(&mut planner);
     update::advance(&mut planner, failure.is_some());
     trials::judge(&mut planner);
+    remediation::plan(&mut planner, failure.is_some());
     permits::approve(&mut planner);
     let order = match failure {
         None => turns::start(&mut planner),

@@ -15,6 +15,10 @@ pub struct Operation {
     pub name: String,
     /// The operation's uid.
     pub uid: String,
+    /// The operation's type.
+    pub type_: OperationType,
+    /// Whether the cluster has created the operation to repair the machine.
+    pub is_repair: bool,
     /// The operation's resourceVersion.
     pub version: String,
     /// The etcd member that the operation removes; `None` for a reboot or a restart.
@@ -22,6 +26,8 @@ pub struct Operation {
 
     /// Whether the operation has started.
     pub has_started: bool,
+    /// The time at which it did.
+    pub started_at: Option<Timestamp>,
     /// The time at which the operation succeeded or failed.
     pub finished_at: Option<Timestamp>,
     /// The cause, if the operation has failed.
@@ -71,11 +77,13 @@ impl Operation {
         (operation.spec.type_.is_disruptive() || etcd_member.is_some()).then(|| Self {
             version: operation.resource_version().unwrap_or_default(),
             etcd_member,
-
+            type_: operation.spec.type_,
+            is_repair: !is_users && !operation.annotations().contains_key(labels::RESTART),
             has_started: operation.phase() != OperationPhase::Pending,
             name: operation.name_any(),
             uid: operation.uid().unwrap_or_default(),
 
+            started_at: status.and_then(|it| Some(it.started_at.as_ref()?.0)),
             finished_at: status.and_then(|status| Some(status.finished_at.as_ref()?.0)),
             error: (operation.phase() == OperationPhase::Failed)
                 .then(|| status.and_then(|it| it.message.clone()).unwrap_or_default()),

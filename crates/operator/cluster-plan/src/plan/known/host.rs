@@ -7,6 +7,7 @@ use nico_api::labels::FORCE_REMOVE;
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::{Reboot, Trial};
 
+use super::power::Power;
 use crate::observed::components::Examination;
 
 use super::evidence::Evidence;
@@ -19,6 +20,7 @@ pub struct Host {
     /// Whether NICO can change the host: it is reachable over SSH, is not in maintenance, is not
     /// the host of another Machine, and no restore keeps it out.
     pub is_available: bool,
+    pub(crate) power: Power,
     /// Whether a restore has emptied the host, which has not been seen in etcd since.
     pub(crate) is_emptied: bool,
     /// Whether the last probe over SSH has failed.
@@ -95,6 +97,7 @@ impl Host {
                     .and_then(|it| it.staged.as_ref())
                     .is_some_and(|staged| staged.unchanged && staged.commit == it.spec.reference)
             }),
+            power: Power::of(view),
             is_emptied: view.machine.is_some_and(Mark::is_rejoining),
             is_unreachable: view.machine.is_some_and(|it| !it.is_discoverable()),
             reboot: attempt

@@ -94,6 +94,8 @@ pub enum Blocker {
     #[error("{0}")]
     BackupFirst(String),
     #[error("{0}")]
+    Remediation(Stop),
+    #[error("{0}")]
     RemovalNotApproved(String),
     #[error("{0}")]
     OutsideWindow(String),
@@ -120,6 +122,23 @@ pub enum Blocker {
     AwaitingInspection,
     #[error("healthy since {0:.0}, waiting for rollout.minHealthyTime")]
     HealthySince(Timestamp),
+}
+
+/// The reason why the remediation of a node has stopped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Stop {
+    #[error("{0} nodes are unhealthy, and remediation.maxUnhealthy allows {1}")]
+    TooMany(usize, usize),
+    #[error("no healthy node responds over SSH, so NICO itself may be cut off")]
+    CutOff,
+    #[error("it has failed again after {0} repairs")]
+    RetryLimit(i32),
+    #[error("the commit that is being rolled out may be the cause")]
+    Commit,
+    #[error("no step is left, and no spare can take its place")]
+    NoSpare,
+    #[error("it is replaced only once it is known to be off")]
+    NotOff,
 }
 
 /// The reason why the gates have not passed.
@@ -182,6 +201,7 @@ impl Blocker {
             Self::MaxUnavailable { .. } => Reason::MaxUnavailable,
             Self::VersionSkew(_) => Reason::VersionSkew,
             Self::RemovalNotApproved(_) => Reason::RemovalNotApproved,
+            Self::Remediation(_) => Reason::RemediationStopped,
             Self::BackupFirst(_) => Reason::BackupFirst,
             Self::OutsideWindow(_) => Reason::OutsideWindow,
             Self::GateBefore(GateWait::Closed(..)) | Self::GateAfter(GateWait::Closed(..)) => {
@@ -287,6 +307,7 @@ impl fmt::Display for Blocked {
             (Change::Remove, _, false) => write!(out, "{machine} cannot leave yet"),
             (Change::Defragment, ..) => write!(out, "{machine} cannot be defragmented yet"),
             (Change::Taint, ..) => write!(out, "{machine} cannot be tainted yet"),
+            (Change::Remediate, ..) => write!(out, "{machine} is not repaired"),
             (Change::Join, ..) => write!(out, "{machine} cannot join yet"),
         }?;
         write!(out, ": {blocker}")
@@ -303,6 +324,7 @@ fn completion(change: Change) -> &'static str {
         Change::Reboot => "finish restarting",
         Change::Remove => "leave",
         Change::Join => "join",
+        Change::Remediate => "be repaired",
         Change::Taint => "be tainted",
         Change::Defragment => "be defragmented",
     }

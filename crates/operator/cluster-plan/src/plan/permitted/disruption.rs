@@ -5,7 +5,10 @@ use nico_api::EtcdRestore;
 use nico_api::kubernetes_cluster::{Change, MaintenanceScope};
 use nico_api::node_change::Kind;
 
-use super::{gates, join_rules, outage, removal_rules, restart_rules, suspects, worker_rules};
+use super::{
+    gates, join_rules, outage, remediation_rules, removal_rules, restart_rules, suspects,
+    worker_rules,
+};
 use crate::plan::desired::restart::Need;
 use crate::plan::known::baseline;
 use crate::plan::known::certificates::Urgency;
@@ -74,6 +77,8 @@ pub(crate) enum Disruption<'a> {
     Defragment(&'a MachineState),
     /// The machine's Node gets a taint that evicts Pods.
     Taint(&'a MachineState),
+    /// The unhealthy machine takes a step of its remediation.
+    Remediate(&'a MachineState),
 }
 
 impl<'a> Disruption<'a> {
@@ -86,7 +91,8 @@ impl<'a> Disruption<'a> {
                 (!is_draining && !machine.keeps_its_system()).then_some(machine)
             }
             Self::Operation(machine, operation) => {
-                let is_new = !operation.has_started && operation.restart.is_none();
+                let is_drained = operation.type_.is_power() && machine.drain().is_some();
+                let is_new = !operation.has_started && operation.restart.is_none() && !is_drained;
                 (is_new && operation.etcd_member.is_none()).then_some(machine)
             }
             // Certificates must not expire while their renewal waits.
@@ -106,6 +112,7 @@ impl<'a> Disruption<'a> {
             | Self::ResumeRestart(_)
             | Self::DeleteNode(_)
             | Self::Defragment(_)
+            | Self::Remediate(_)
             | Self::RemoveMember(_) => None,
         };
         machine.filter(|it| it.facts.is_serving())
@@ -211,6 +218,17 @@ pub(crate) fn check(
         }
         Disruption::Operation(_, operation) if let Some(id) = operation.etcd_member => {
             blockers.extend(removal_rules::requested(cluster, id));
+        }
+        // A frozen host can tell nothing about itself, and no other change could repair it.
+        Disruption::Operation(machine, operation)
+            if operation.type_.is_power()
+                && machine.facts.is_down()
+                && !machine.host.power.responds =>
+        {
+            blockers.extend(restart_rules::quorum_at_risk(cluster, machine));
+        }
+        Disruption::Remediate(machine) => {
+            blockers.extend(remediation_rules::blocker(cluster, machine));
         }
         Disruption::Operation(machine, operation) => {
             blockers.extend(restart_rules::operation(

@@ -12,14 +12,17 @@ use nico_api::kubernetes_cluster::{
 use nico_api::machine_operation::OperationType;
 use nico_api::names::MachineName;
 use nico_api::node_change::{FailedStep, Failure};
+use nico_api::remediation::Remediation;
 use nico_distribution::Distribution;
 
 use super::window;
 use crate::observed::Workload;
 use crate::plan::desired::restart::Need;
+use crate::plan::desired::selection::Spare;
 use crate::plan::known::disruptive_operation::Operation;
 use crate::plan::known::etcd::{Membership, Peer};
 use crate::plan::known::readiness::MachineState;
+use crate::role::Role;
 
 use super::blocker::Blocker;
 
@@ -56,6 +59,10 @@ pub struct RolloutInput<'a> {
     pub gates: &'a [Gate],
     /// Whether a user has overridden the soak times.
     pub skips_soak: bool,
+    /// The settings for the repair of unhealthy nodes.
+    pub remediation: Option<&'a Remediation>,
+    /// The replacement for a failed machine of each role.
+    pub spares: &'a BTreeMap<Role, Spare>,
     /// The state of the maintenance windows, if disruptions have to wait for one.
     pub closed_window: Option<&'a window::Closed>,
     /// The hash that identifies this rollout. Failures of other rollouts do not count.

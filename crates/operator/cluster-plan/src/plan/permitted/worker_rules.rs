@@ -119,7 +119,7 @@ fn exhausted(
 }
 
 /// The number of workers that may be down at once: at least 1, a percentage rounded down.
-fn budget(limit: &IntOrString, workers: usize) -> usize {
+pub(super) fn budget(limit: &IntOrString, workers: usize) -> usize {
     let number = match limit {
         IntOrString::Int(number) => usize::try_from(*number).unwrap_or(1),
         IntOrString::String(it) => workers * it.trim_end_matches('%').parse().unwrap_or(0) / 100,

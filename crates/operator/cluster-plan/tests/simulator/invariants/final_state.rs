@@ -214,7 +214,7 @@ fn members_match_control_planes(
 fn operations_have_finished(world: &World, cluster: &Cluster) -> Result<(), String> {
     let left = world.operations.iter().find(|operation| {
         cluster.selects(&operation.spec.machine_ref.name.parse().unwrap())
-            && match operation.spec.type_.is_disruptive() {
+            && match operation.spec.type_.is_disruptive() || operation.spec.type_.is_power() {
                 true => !operation.is_finished(),
                 false => operation.labels().contains_key(labels::CLUSTER),
             }

@@ -51,11 +51,15 @@ impl World {
             }
             Event::Request(number, type_) => self.request(&self.host_name(number), type_),
             Event::Upkeep(number, event) => self.upkeep(number, event),
+            Event::UseRemediation => self.use_remediation(),
             Event::UseRacks => self.use_racks(),
             Event::UseCanaries => self.use_canaries(),
             Event::ToggleTaint(number) => self.toggle_taint(number),
             Event::FailOperation => self.fails_next_operation = true,
-            Event::Probe => self.probe_machines(),
+            Event::Probe => {
+                self.probe_machines();
+                self.read_power();
+            }
             Event::Run { rounds, seconds } => {
                 for _ in 0..rounds {
                     self.round(seconds)?;

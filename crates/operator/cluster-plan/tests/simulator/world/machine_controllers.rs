@@ -57,7 +57,10 @@ impl World {
     /// Resets the host of a deleted configuration. Without a Machine the host keeps running.
     fn remove(&mut self, number: usize, configuration: &NixosConfiguration) -> Result<(), String> {
         let machine = machine_of(configuration);
-        if let Some(object) = self.machines.get(&machine) {
+        let is_forced = configuration
+            .annotations()
+            .contains_key(nico_api::labels::FORCE_REMOVE);
+        if let Some(object) = self.machines.get(&machine).filter(|_| !is_forced) {
             if object.spec.maintenance || !self.hosts[&machine].can_be_reached(self.now) {
                 return Ok(());
             }

@@ -82,6 +82,7 @@ impl World {
         let operation = self.operations[index].clone();
         let machine: MachineName = operation.spec.machine_ref.name.parse().unwrap();
         let next = match operation.phase() {
+            _ if operation.spec.type_.is_power() => self.switch(&operation, &machine)?,
             OperationPhase::Running => self.advance(&operation, &machine)?,
             _ => self.start(&operation, &machine),
         };
@@ -169,6 +170,9 @@ impl World {
         let fails = std::mem::take(&mut self.fails_next_operation);
         let succeeds = match type_ {
             OperationType::DefragmentEtcd => unreachable!("no simulated cluster asks for it"),
+            OperationType::PowerOn | OperationType::PowerOff | OperationType::PowerCycle => {
+                unreachable!("they need no host")
+            }
             OperationType::Reboot if !fails => {
                 self.restart(operation, machine)?;
                 return Ok(None);
@@ -191,6 +195,23 @@ impl World {
         }))
     }
 
+    fn switch(
+        &mut self,
+        operation: &MachineOperation,
+        machine: &MachineName,
+    ) -> Result<Option<OperationPhase>, String> {
+        match operation.spec.type_ {
+            OperationType::PowerOn => self.hosts.get_mut(machine).unwrap().power(true, self.now),
+            _ if !operation.is_approved() => return Ok(None),
+            _ if operation.has_expired_permit(at(self.now)) => {
+                return Ok(Some(OperationPhase::Failed));
+            }
+            _ => self.restart(operation, machine)?,
+        }
+        self.read_power();
+        Ok(Some(OperationPhase::Succeeded))
+    }
+
     fn has_elapsed(&self, since: Option<&Time>, seconds: i64) -> bool {
         since.is_some_and(|since| self.now - since.0.as_second() >= seconds)
     }
@@ -205,7 +226,8 @@ impl World {
             let host = world.hosts.get_mut(machine).unwrap();
             host.cause = cause;
             match operation.spec.type_ {
-                OperationType::Reboot => host.boot(now),
+                OperationType::Reboot | OperationType::PowerCycle => host.boot(now),
+                OperationType::PowerOff => host.has_power = false,
                 _ => host.restart(now),
             }
         };

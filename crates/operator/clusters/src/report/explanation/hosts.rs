@@ -2,6 +2,7 @@
 
 use nico_api::explanation::{Level, Notice};
 use nico_api::kubernetes_cluster::{Change, NodeProblem};
+use nico_api::machine::PowerState;
 use nico_api::nixos_configuration::Reboot;
 use nico_api::reason::{BlockerClass, ClusterReason, MachineReason};
 
@@ -11,11 +12,14 @@ use crate::report::cause::Cause;
 use crate::report::lane::{Lane, Stage};
 use crate::report::machine_state::{MachineState, unreachable};
 
+const CHECK_HOST: &str = "Check that the host is on, and that NICO can reach its address.";
+
 /// The way in which a machine is down.
 #[derive(Clone, Copy, PartialEq)]
 enum Fault<'a> {
     /// SSH fails, for this reason.
     Unreachable(&'a str),
+    Off,
     ControlPlane,
     Node(NodeProblem),
 }
@@ -63,6 +67,9 @@ fn fault<'a>(subject: &Subject<'a>, lane: &Lane<'_>) -> Option<(Fault<'a>, &'a s
         return None;
     }
     Some(match (ssh, server, node) {
+        _ if machine.is_some_and(|it| it.power_state() == PowerState::PoweredOff) => {
+            (Fault::Off, "the power is off")
+        }
         (Some(ssh), ..) => (Fault::Unreachable(&ssh.reason), &ssh.message),
         (_, Some(it), _) => (
             Fault::ControlPlane,
@@ -104,6 +111,7 @@ fn is_expected(subject: &Subject<'_>, lane: &Lane<'_>, is_unreachable: bool) -> 
 fn notice(subject: &Subject<'_>, group: Group<'_, Fault<'_>>) -> Notice {
     let (machines, (first, fault)) = (group.names(), group.members[0]);
     let journal = subject.command("machines logs", &first.machine.name);
+    let power = |action| subject.command(&format!("machines power {action}"), &first.machine.name);
     let is = if machines.len() == 1 { "is" } else { "are" };
     let machine = subject
         .snapshot
@@ -119,6 +127,19 @@ fn notice(subject: &Subject<'_>, group: Group<'_, Fault<'_>>) -> Notice {
             .and_then(unreachable)
             .map(|it| it.last_transition_time.clone()),
         next_step: match fault {
+            Fault::Off => format!("Switch it on with {}.", power("on")),
+            Fault::Unreachable("Unreachable" | "TimedOut") => {
+                match machine.map(nico_api::Machine::power_state) {
+                    Some(PowerState::PoweredOn) => format!(
+                        "The host has power. Check its network, or run {}.",
+                        power("cycle")
+                    ),
+                    _ => format!(
+                        "{CHECK_HOST} If it is off, {} moves its Pods.",
+                        power("confirm-off")
+                    ),
+                }
+            }
             Fault::Unreachable(reason) if let Some(advice) = advice(reason) => advice.to_owned(),
             Fault::Node(NodeProblem::NewMachineId) => format!(
                 "The host has a new /etc/machine-id. If {journal} shows that its kubelet is rejected, delete the Node."
@@ -143,9 +164,7 @@ pub fn advice(reason: &str) -> Option<&'static str> {
             Some("Authorize the key that `nico machines key` prints on the host.")
         }
         ConnectionRefused => Some("Start sshd on the host, or correct `spec.sshPort`."),
-        Unreachable | TimedOut | DnsFailure => {
-            Some("Check that the host is on, and that NICO can reach its address.")
-        }
+        Unreachable | TimedOut | DnsFailure => Some(CHECK_HOST),
         _ => None,
     }
 }

@@ -60,6 +60,7 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
     notices.extend(protection::notices(subject));
     notices.extend(requests::notices(subject));
     notices.extend(restarts::notices(subject));
+    notices.extend(super::remediation::notices(subject));
     notices.extend(waits::notices(subject));
     notices.sort_by_key(|it| (Harm::of(it), Reverse(it.level)));
     // A restore has not ended until etcd has all its members.

@@ -97,6 +97,7 @@ fn of_blocker(subject: &Subject<'_>, blocker: &BlockerStatus) -> Option<Notice> 
         Change::Reboot => "restart",
         Change::Remove => "removal",
         Change::Taint => "taint",
+        Change::Remediate => "repair",
         Change::Defragment => "defragmentation",
     };
     let command = |flag| subject.command("override", &format!("{}{flag}", subject.report.name));

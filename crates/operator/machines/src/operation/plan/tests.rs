@@ -125,6 +125,7 @@ impl Case {
     fn step(&self, now: Timestamp) -> Step {
         match plan(&self.observed, now) {
             Plan::Step(step) => step,
+            Plan::ReadPower(_) => unreachable!("`power` has its own tests"),
             Plan::InspectHost(machine) => {
                 let host = self.host.as_ref().map_err(|cause| *cause);
                 plan_for_host(&self.observed.operation, machine, host, now)

@@ -117,6 +117,14 @@ impl Reports<'_> {
         self.ask_about_machine(entry, "reboot", "Reboot", Ok(consequences))
     }
 
+    pub(in super::super) fn confirm_power(&self, entry: &Entry, action: &str, verb: &str) -> View {
+        let consequences = html! {
+            p { "The host at " (Text(&entry.address)) " is shut down if it responds. Then its power is cut." }
+            @if entry.cluster.is_some() { p { "Its Node is drained first. NICO refuses this if the cluster cannot tolerate losing the node." } }
+        };
+        self.ask_about_machine(entry, action, verb, Ok(consequences))
+    }
+
     pub(in super::super) fn confirm_removal(
         &self,
         entry: &Entry,

@@ -2,6 +2,7 @@
 
 use kube::ResourceExt;
 use maud::{Markup, html};
+use nico_api::machine::{PowerState, PowerStatus};
 use nico_api::nixos_configuration::conditions::{
     ACTIVATED, BUILT, COPIED, EVALUATED, SOURCE_READY,
 };
@@ -61,7 +62,7 @@ impl Reports<'_> {
                     @if let Some(configuration) = self.configuration(&entry.namespace, &entry.name) { (self.steps(configuration)) }
                     (hardware::devices(machine))
                 }
-                div.stack { (self.labels(entry)) (card("System", &html! {}, &system)) }
+                div.stack { @if let Some(power) = machine.power() { (self.power(entry, power)) } (self.labels(entry)) (card("System", &html! {}, &system)) }
             }
             (self.latest_events(log))
         };
@@ -174,6 +175,28 @@ impl Reports<'_> {
     fn form(&self, entry: &Entry, fields: &Markup) -> Markup {
         self.session
             .form(&path("machines", &entry.namespace, &entry.name), fields)
+    }
+
+    fn power(&self, entry: &Entry, power: &PowerStatus) -> Markup {
+        let base = path("machines", &entry.namespace, &entry.name);
+        let badge = match power.state {
+            PowerState::PoweredOn => state(Tone::Good, "On"),
+            PowerState::PoweredOff => state(Tone::Plain, "Off"),
+            PowerState::Unknown => state(Tone::Plain, "Unknown"),
+        };
+        let buttons = html! {
+            @if power.state == PowerState::PoweredOn {
+                a.button href={ (base) "/power-off" } { "Switch off" }
+                a.button href={ (base) "/power-cycle" } { "Power-cycle" }
+            } @else { (button("power-on", "Switch on")) }
+        };
+        let body = html! {
+            div.pad {
+                @if let Some(message) = &power.message { p { (Text(message)) } }
+                (self.form(entry, &buttons))
+            }
+        };
+        card("Power", &badge, &body)
     }
 
     fn trust(&self, entry: &Entry) -> Markup {

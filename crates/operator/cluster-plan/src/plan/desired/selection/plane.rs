@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use nico_api::kubernetes_cluster::Plane;
 use nico_api::names::MachineName;
+use nico_api::remediation::{Record, Step};
 
 use super::{domains, precedence};
 use crate::naming;
@@ -141,7 +142,13 @@ pub(super) fn examine(
                 examined.mismatched = claimed.difference(matching).cloned().collect();
             }
             examined.members = in_order_of_choice(observed, role, claimed);
+            let is_replaced = |name: &mut MachineName| {
+                observed.cluster.spec.remediation.is_some()
+                    && Record::of(&observed.machines[name]).step() == Some(Step::Replace)
+            };
+            let replaced = Vec::from_iter(examined.members.extract_if(.., is_replaced));
             examined.drop_surplus(inventory, role);
+            examined.leaving.extend(replaced);
             let matching = matching.unwrap_or_else(|problem| {
                 examined.problem = Some(problem);
                 BTreeSet::new()

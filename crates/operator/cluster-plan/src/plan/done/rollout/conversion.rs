@@ -7,15 +7,17 @@ use std::collections::BTreeMap;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::Change;
+use nico_api::machine_operation::OperationType;
 use nico_api::names::MachineName;
 use nico_api::node_change::health_check::HealthCheck;
 use nico_api::node_change::{Durations, Failure, NodeChange};
+use nico_api::remediation::{Record, Step};
 use nico_api::{NixosConfiguration, NixosConfigurationSpec, labels};
 
-use super::{Move, RolloutPlan};
+use super::{Move, Repair, RolloutPlan};
 use crate::action::Action;
 use crate::plan::desired::configuration::{is_same_revision, with_metadata, without_user_fields};
-use crate::plan::done::requests::{join, member_removal, restart};
+use crate::plan::done::requests::{join, member_removal, repair, restart};
 use crate::plan::known::inventory::{Inventory, MachineView};
 use crate::plan::known::place::role_of;
 use crate::plan::known::progress::has_run;
@@ -236,6 +238,28 @@ impl Conversion<'_> {
                 machine,
                 node: self.view.node.ok_or(Blocker::Missing("Node"))?.name.clone(),
                 edit: edit.clone(),
+            },
+            Move::Repair(what, occasion) => {
+                let (target, kind) = match what {
+                    Repair::Disrupt(type_, permit) => (&machine, (*type_, Some(*permit))),
+                    Repair::PowerOn(target) => (target, (OperationType::PowerOn, None)),
+                };
+                Action::RequestRepair {
+                    operation: Box::new(repair(inventory.observed, target, kind, *occasion)),
+                    machine,
+                }
+            }
+            Move::RecordRemediation(record) => Action::RecordRemediation {
+                machine,
+                abandoned: self
+                    .view
+                    .configuration
+                    .filter(|_| record.step() == Some(Step::Replace))
+                    .map(ResourceExt::name_any),
+                record: Record {
+                    cluster: inventory.observed.name(),
+                    ..record.clone()
+                },
             },
             Move::Act(action) => action.clone(),
         })

@@ -58,7 +58,10 @@ pub(super) fn renew(planner: &mut Planner<'_>) {
 pub(super) fn approve(planner: &mut Planner<'_>) {
     let input = planner.cluster.input;
     let is_due = |it: &&Operation| {
-        it.awaits_approval(input.now) && (it.is_approved() || it.restart.is_none())
+        it.awaits_approval(input.now)
+            && !it.type_.is_power()
+            && !it.is_repair
+            && (it.is_approved() || it.restart.is_none())
     };
     for machine in input.machines {
         for operation in machine.operations.iter().filter(is_due) {

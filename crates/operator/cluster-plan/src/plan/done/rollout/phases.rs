@@ -5,7 +5,7 @@
 use nico_api::kubernetes_cluster::Change;
 use nico_api::node_change::Phase;
 
-use super::{Move, Planner, departure, drain, health, nodes, restarts, update};
+use super::{Move, Planner, departure, drain, health, nodes, power, restarts, update};
 use crate::action::{Action, NodeEdit};
 use crate::plan::desired::restart::Need;
 use crate::plan::known::certificates::Urgency;
@@ -79,7 +79,9 @@ fn permit(planner: &mut Planner<'_>, task: Task<'_>) -> Option<Permit> {
 fn reserve(planner: &mut Planner<'_>, task: Task<'_>) {
     let (machine, change) = task.subject();
     planner.cluster.start(machine, change);
-    if let Restart(..) | Taint(..) = task {
+    if matches!(task, Restart(..) | Taint(..))
+        || matches!(task, Running(_, it) if it.type_.is_power())
+    {
         planner.cluster.set_restarting(machine);
     }
 }
@@ -92,7 +94,7 @@ pub(super) fn begin(planner: &mut Planner<'_>, task: Task<'_>, permit: Permit) {
         Update(_) | Removal(_) => Some(input.attempt),
         Restart(_, need) => (need.urgency < Urgency::Urgent).then_some(&*need.id),
         Taint(..) => Some(nodes::TAINT_DRAIN),
-        Running(..) => None,
+        Running(_, operation) => operation.type_.is_power().then_some(power::DRAIN),
     };
     match drained_for.and_then(|id| drain::begin(input, machine, change, id)) {
         Some(cordon) => planner.push(machine, cordon),

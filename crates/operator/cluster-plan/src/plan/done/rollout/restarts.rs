@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use nico_api::kubernetes_cluster::Change;
+use nico_api::machine_operation::OperationType;
 use nico_api::node_change::Phase;
 use nico_api::node_change::health_check::HealthCheck;
 
@@ -90,7 +91,13 @@ fn follow_operation(planner: &mut Planner<'_>, machine: &MachineState) -> bool {
     let mut has_own = false;
     for operation in machine.operations.iter().filter(is_open) {
         let is_own = operation.restart.is_some();
-        has_own |= is_own;
+        // The node is known to be down, and nothing is gained by waiting for it.
+        if machine.facts.is_down()
+            && (operation.is_repair || operation.type_ == OperationType::PowerOff)
+        {
+            continue;
+        }
+        has_own |= is_own || operation.type_.is_power() && operation.is_approved();
         let phase = match operation
             .record
             .phase(None, operation.finished_at.is_some())

@@ -1,0 +1,64 @@
+//! The notices about the repair of unhealthy nodes.
+
+use nico_api::explanation::{Level, Notice};
+use nico_api::kubernetes_cluster::Change;
+use nico_api::machine::PowerState;
+use nico_api::remediation::Record;
+
+use super::{Subject, listed};
+
+pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
+    let (report, mut notices) = (subject.report, vec![]);
+    let mut stopped = Vec::from_iter(
+        report
+            .blockers
+            .iter()
+            .filter(|it| it.change == Change::Remediate),
+    );
+    stopped.sort_by_key(|it| it.cause());
+    for group in stopped.chunk_by(|one, other| one.cause() == other.cause()) {
+        let machines = Vec::from_iter(group.iter().filter_map(|it| it.machine.clone()));
+        let silent = machines.iter().find(|name| {
+            let machine = subject.snapshot.machines.get(&report.namespace, name);
+            machine.is_some_and(|it| !it.responds() && it.power_state() == PowerState::Unknown)
+        });
+        let next_step = match silent {
+            Some(name) => format!(
+                "Repair the node, or switch it off and run {}.",
+                subject.command("machines power confirm-off", name)
+            ),
+            None => "Remove that cause, or repair the node yourself.".to_owned(),
+        };
+        notices.push(Notice {
+            level: Level::Warning,
+            reason: group[0].reason.clone(),
+            what: format!("the remediation of {} has stopped", listed(&machines)),
+            cause: group[0].cause().to_owned(),
+            next_step,
+            machines,
+            ..Notice::default()
+        });
+    }
+    let members = report
+        .members()
+        .filter(|_| subject.cluster.spec.remediation.is_some())
+        .map(|it| &it.name);
+    for name in members.filter(|name| stopped.iter().all(|it| it.machine.as_ref() != Some(name))) {
+        let step = subject
+            .snapshot
+            .machines
+            .get(&report.namespace, name)
+            .and_then(|it| Record::of(it).step());
+        notices.extend(step.map(|step| Notice {
+            reason: "Remediating".to_owned(),
+            what: format!("NICO is {}", step.describe(name)),
+            machines: vec![name.clone()],
+            next_step: format!(
+                "Wait, or stop that with {}.",
+                subject.command("machines maintenance", name)
+            ),
+            ..Notice::default()
+        }));
+    }
+    notices
+}
