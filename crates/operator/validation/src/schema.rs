@@ -161,7 +161,12 @@ impl Schema {
 /// Puts the pattern of a field into words.
 fn advice(field: &str) -> Option<&'static str> {
     Some(match field {
+        "address" | "offURL" | "onURL" | "stateURL" => {
+            "write a URL with https:// or http://, and %20 for each space"
+        }
+        "broadcast" => "write an IPv4 address, such as 192.0.2.255",
         "bucket" => "write only the name of the bucket, such as backups",
+        "certificateFingerprint" => "write the 64 hexadecimal digits of a SHA-256 fingerprint",
         "endpoint" => {
             "write a URL with https:// or http:// and without credentials, such as https://s3.example:9000"
         }
@@ -172,6 +177,7 @@ fn advice(field: &str) -> Option<&'static str> {
         }
         "host" | "hostname" => "write only a host name or an IP address",
         "ipAddress" => "write only an IP address, such as 192.0.2.10",
+        "macAddress" => "write a MAC address, such as 52:54:00:12:34:56",
         "machines" | "name" => {
             "use lowercase letters, digits and '-', with a letter or digit at each end"
         }
