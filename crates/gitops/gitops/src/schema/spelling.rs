@@ -61,9 +61,19 @@ pub fn check(object: &Object) -> Option<Problem> {
                 && is_one_word_off(group, known.group)
     };
     let meant = elsewhere().find(is_near);
-    let meant = meant.or_else(|| elsewhere().find(|_| is_closed(object)))?;
+    let Some(meant) = meant.or_else(|| elsewhere().find(|_| is_closed(object))) else {
+        let is_wrong = object.api_version() == "v1" && !may_be_core(kind);
+        return is_wrong.then_some(Problem::new(object.node.get("kind")?.at, missing));
+    };
     let message = format!("{missing}; it is in {}", meant.api_version());
     Some(Problem::new(object.node.get("apiVersion")?.at, message))
+}
+
+/// True for the kinds of `v1` that have no schema here. No CRD can add one. `Config` is a kubeconfig.
+fn may_be_core(kind: &str) -> bool {
+    ["Binding", "ComponentStatus", "Config"].contains(&kind)
+        || kind.ends_with("List")
+        || kind.contains("${")
 }
 
 /// True if a group has one word more, one word less or one other word than `known`.
