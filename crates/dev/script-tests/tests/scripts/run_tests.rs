@@ -58,3 +58,32 @@ fn a_skip_fails_where_it_is_forbidden_or_would_count_as_passed() {
         );
     }
 }
+
+#[test]
+fn a_resumed_run_repeats_only_what_has_not_passed_on_this_commit() {
+    if nico_requirements::find("cargo-nextest").is_none() {
+        return nico_requirements::skip("needs cargo-nextest");
+    }
+    for runner in ["cargo test", "cargo nextest run --no-fail-fast"] {
+        let project = Project::new("", &TESTS.replace("ROOT", ROOT));
+        let commit = "git -c user.name=test -c user.email=test@localhost commit -qm test";
+        project.run(&format!(
+            "git init -q; echo '*' >.gitignore; git add -f .gitignore; {commit}"
+        ));
+        let names = r"PATH=$ROOT/scripts:$PATH; printf '%s\n' is_flaky lacks_a_tool";
+        for (change, of_run, of_commit) in [
+            ("", "0 passed, 1 failed", "0 of 2"),
+            ("", "1 passed, 0 failed", "1 of 2"),
+            ("", "0 passed, 0 failed", "1 of 2"),
+            ("echo x >>.gitignore;", "1 passed, 0 failed", "1 of 2"),
+        ] {
+            let (_, output) = project.run(&format!(
+                "{change} {names} | resume-tests run-tests {runner} -- --exact"
+            ));
+            assert!(
+                output.contains(of_run) && output.contains(of_commit),
+                "{output}"
+            );
+        }
+    }
+}
