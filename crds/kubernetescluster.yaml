@@ -553,13 +553,11 @@ spec:
                     nullable: true
                     type: string
                   before:
-                    description: Deadlines before which nodes are restarted.
+                    description: Former place of `certificateRenewalDays`. It applies if that is not set.
                     nullable: true
                     properties:
                       certificatesExpiryDays:
-                        description: |-
-                          Number of days before its certificates expire at which a node is restarted to renew them, but
-                          not before the last third of their lifetime. Defaults to 30. The value 0 turns renewal off.
+                        description: Former name of `rollout.certificateRenewalDays`.
                         format: uint16
                         maximum: 89.0
                         minimum: 0.0
@@ -567,6 +565,15 @@ spec:
                     required:
                     - certificatesExpiryDays
                     type: object
+                  certificateRenewalDays:
+                    description: |-
+                      Number of days before its certificates expire at which a node is restarted to renew them, but
+                      not before the last third of their lifetime. Defaults to 30. The value 0 turns renewal off.
+                    format: uint16
+                    maximum: 89.0
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
                   drain:
                     default:
                       enabled: true
@@ -797,9 +804,7 @@ spec:
                         type: array
                     type: object
                   maintenance:
-                    description: >-
-                      Maintenance windows, outside which the disruption of a healthy node does not
-                      begin.
+                    description: Former name of `schedule`. It applies if that is not set.
                     nullable: true
                     properties:
                       scope:
@@ -924,6 +929,84 @@ spec:
                     - Never
                     - IfNeeded
                     type: string
+                  schedule:
+                    description: >-
+                      Maintenance windows, outside which the disruption of a healthy node does not
+                      begin.
+                    nullable: true
+                    properties:
+                      scope:
+                        default: All
+                        description: |-
+                          Changes that wait for a window. With `Reboots`, other changes go out at once, and the reboots that they need
+                          follow in a window.
+                        enum:
+                        - All
+                        - Reboots
+                        type: string
+                      timeZone:
+                        description: IANA name of the time zone of the windows, such as `Europe/Berlin` or `UTC`.
+                        type: string
+                      windows:
+                        description: The windows. One of them has to be open.
+                        items:
+                          description: A period that repeats every week.
+                          properties:
+                            days:
+                              description: Days on which the window opens. Defaults to every day.
+                              items:
+                                enum:
+                                - Monday
+                                - Tuesday
+                                - Wednesday
+                                - Thursday
+                                - Friday
+                                - Saturday
+                                - Sunday
+                                - Mon
+                                - Tue
+                                - Wed
+                                - Thu
+                                - Fri
+                                - Sat
+                                - Sun
+                                - monday
+                                - tuesday
+                                - wednesday
+                                - thursday
+                                - friday
+                                - saturday
+                                - sunday
+                                - mon
+                                - tue
+                                - wed
+                                - thu
+                                - fri
+                                - sat
+                                - sun
+                                type: string
+                              type: array
+                            end:
+                              description: >-
+                                Time at which the window closes. Unless it is later than `start`, it is on the
+                                next day.
+                              pattern: ^(([01]?[0-9]|2[0-3]):[0-5][0-9]|24:00)$
+                              type: string
+                            start:
+                              description: Time at which the window opens, such as `22:00`.
+                              pattern: ^([01]?[0-9]|2[0-3]):[0-5][0-9]$
+                              type: string
+                          required:
+                          - end
+                          - start
+                          type: object
+                        maxItems: 32
+                        minItems: 1
+                        type: array
+                    required:
+                    - timeZone
+                    - windows
+                    type: object
                   soakTime:
                     description: >-
                       Time for which a node must serve again after its change, with all gates open,

@@ -94,6 +94,57 @@ spec:
                 description: The last Git commit that every node ran.
                 nullable: true
                 type: string
+              conditions:
+                description: Conditions `Complete` and `Failed`, as for a Job. Their reason is the phase.
+                items:
+                  description: >-
+                    Condition contains details for one aspect of the current state of this API
+                    Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: >-
+                        lastTransitionTime is the last time the condition transitioned from one status
+                        to another. This should be when the underlying condition changed.  If that is not
+                        known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: >-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      type: string
+                    observedGeneration:
+                      description: >-
+                        observedGeneration represents the .metadata.generation that the condition was
+                        set based upon. For instance, if .metadata.generation is currently 12, but the
+                        .status.conditions[x].observedGeneration is 9, the condition is out of date with
+                        respect to the current state of the instance.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: >-
+                        reason contains a programmatic identifier indicating the reason for the
+                        condition's last transition. Producers of specific condition types may define expected
+                        values and meanings for this field, and whether the values are considered a
+                        guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
               distribution:
                 description: The Kubernetes distribution. Absent if NICO does not know it.
                 nullable: true
@@ -307,6 +358,57 @@ spec:
             description: The plan and the progress of a restore.
             nullable: true
             properties:
+              conditions:
+                description: Conditions `Complete` and `Failed`, as for a Job. Their reason is the phase.
+                items:
+                  description: >-
+                    Condition contains details for one aspect of the current state of this API
+                    Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: >-
+                        lastTransitionTime is the last time the condition transitioned from one status
+                        to another. This should be when the underlying condition changed.  If that is not
+                        known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: >-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      type: string
+                    observedGeneration:
+                      description: >-
+                        observedGeneration represents the .metadata.generation that the condition was
+                        set based upon. For instance, if .metadata.generation is currently 12, but the
+                        .status.conditions[x].observedGeneration is 9, the condition is out of date with
+                        respect to the current state of the instance.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: >-
+                        reason contains a programmatic identifier indicating the reason for the
+                        condition's last transition. Producers of specific condition types may define expected
+                        values and meanings for this field, and whether the values are considered a
+                        guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
               departedMachines:
                 description: >-
                   The machines of the backup that no longer belong to the cluster. Their Nodes
@@ -945,13 +1047,11 @@ spec:
                     nullable: true
                     type: string
                   before:
-                    description: Deadlines before which nodes are restarted.
+                    description: Former place of `certificateRenewalDays`. It applies if that is not set.
                     nullable: true
                     properties:
                       certificatesExpiryDays:
-                        description: |-
-                          Number of days before its certificates expire at which a node is restarted to renew them, but
-                          not before the last third of their lifetime. Defaults to 30. The value 0 turns renewal off.
+                        description: Former name of `rollout.certificateRenewalDays`.
                         format: uint16
                         maximum: 89.0
                         minimum: 0.0
@@ -959,6 +1059,15 @@ spec:
                     required:
                     - certificatesExpiryDays
                     type: object
+                  certificateRenewalDays:
+                    description: |-
+                      Number of days before its certificates expire at which a node is restarted to renew them, but
+                      not before the last third of their lifetime. Defaults to 30. The value 0 turns renewal off.
+                    format: uint16
+                    maximum: 89.0
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
                   drain:
                     default:
                       enabled: true
@@ -1189,9 +1298,7 @@ spec:
                         type: array
                     type: object
                   maintenance:
-                    description: >-
-                      Maintenance windows, outside which the disruption of a healthy node does not
-                      begin.
+                    description: Former name of `schedule`. It applies if that is not set.
                     nullable: true
                     properties:
                       scope:
@@ -1316,6 +1423,84 @@ spec:
                     - Never
                     - IfNeeded
                     type: string
+                  schedule:
+                    description: >-
+                      Maintenance windows, outside which the disruption of a healthy node does not
+                      begin.
+                    nullable: true
+                    properties:
+                      scope:
+                        default: All
+                        description: |-
+                          Changes that wait for a window. With `Reboots`, other changes go out at once, and the reboots that they need
+                          follow in a window.
+                        enum:
+                        - All
+                        - Reboots
+                        type: string
+                      timeZone:
+                        description: IANA name of the time zone of the windows, such as `Europe/Berlin` or `UTC`.
+                        type: string
+                      windows:
+                        description: The windows. One of them has to be open.
+                        items:
+                          description: A period that repeats every week.
+                          properties:
+                            days:
+                              description: Days on which the window opens. Defaults to every day.
+                              items:
+                                enum:
+                                - Monday
+                                - Tuesday
+                                - Wednesday
+                                - Thursday
+                                - Friday
+                                - Saturday
+                                - Sunday
+                                - Mon
+                                - Tue
+                                - Wed
+                                - Thu
+                                - Fri
+                                - Sat
+                                - Sun
+                                - monday
+                                - tuesday
+                                - wednesday
+                                - thursday
+                                - friday
+                                - saturday
+                                - sunday
+                                - mon
+                                - tue
+                                - wed
+                                - thu
+                                - fri
+                                - sat
+                                - sun
+                                type: string
+                              type: array
+                            end:
+                              description: >-
+                                Time at which the window closes. Unless it is later than `start`, it is on the
+                                next day.
+                              pattern: ^(([01]?[0-9]|2[0-3]):[0-5][0-9]|24:00)$
+                              type: string
+                            start:
+                              description: Time at which the window opens, such as `22:00`.
+                              pattern: ^([01]?[0-9]|2[0-3]):[0-5][0-9]$
+                              type: string
+                          required:
+                          - end
+                          - start
+                          type: object
+                        maxItems: 32
+                        minItems: 1
+                        type: array
+                    required:
+                    - timeZone
+                    - windows
+                    type: object
                   soakTime:
                     description: >-
                       Time for which a node must serve again after its change, with all gates open,
@@ -2914,6 +3099,57 @@ spec:
                   determine whether the host has already rebooted.
                 nullable: true
                 type: string
+              conditions:
+                description: Conditions `Complete` and `Failed`, as for a Job. Their reason is the phase.
+                items:
+                  description: >-
+                    Condition contains details for one aspect of the current state of this API
+                    Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: >-
+                        lastTransitionTime is the last time the condition transitioned from one status
+                        to another. This should be when the underlying condition changed.  If that is not
+                        known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: >-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      type: string
+                    observedGeneration:
+                      description: >-
+                        observedGeneration represents the .metadata.generation that the condition was
+                        set based upon. For instance, if .metadata.generation is currently 12, but the
+                        .status.conditions[x].observedGeneration is 9, the condition is out of date with
+                        respect to the current state of the instance.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: >-
+                        reason contains a programmatic identifier indicating the reason for the
+                        condition's last transition. Producers of specific condition types may define expected
+                        values and meanings for this field, and whether the values are considered a
+                        guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
               finishedAt:
                 description: Time at which the operation succeeded or failed.
                 format: date-time
@@ -3875,7 +4111,7 @@ webhooks:
     matchConditions:
       - name: sets-gates-or-windows
         expression: >-
-          ['gates', 'maintenance'].exists(field, object.?spec.?rollout[?field].hasValue() &&
+          ['gates', 'schedule', 'maintenance'].exists(field, object.?spec.?rollout[?field].hasValue() &&
           (oldObject == null || oldObject.?spec.?rollout[?field] != object.?spec.?rollout[?field]))
       # A backup is restored while the operator is stopped. A new cluster that has NICO's finalizer counts as restored.
       - name: is-not-a-restore

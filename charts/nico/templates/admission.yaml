@@ -23,7 +23,7 @@ webhooks:
     matchConditions:
       - name: sets-gates-or-windows
         expression: >-
-          ['gates', 'maintenance'].exists(field, object.?spec.?rollout[?field].hasValue() &&
+          ['gates', 'schedule', 'maintenance'].exists(field, object.?spec.?rollout[?field].hasValue() &&
           (oldObject == null || oldObject.?spec.?rollout[?field] != object.?spec.?rollout[?field]))
       # A backup is restored while the operator is stopped. A new cluster that has NICO's finalizer counts as restored.
       - name: is-not-a-restore

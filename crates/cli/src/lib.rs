@@ -8,8 +8,6 @@ mod apiserver;
 #[cfg(feature = "gitops")]
 mod app;
 mod apply;
-#[cfg(feature = "server")]
-mod backup;
 #[cfg(feature = "gitops")]
 mod bootstrap;
 #[cfg(feature = "gitops")]
@@ -103,10 +101,12 @@ enum Command {
     Apply(apply::Arguments),
     Sync(Box<sync::Arguments>),
     Kubeconfig(kubeconfig::Arguments),
+    /// Former name of `nico server backup`.
     #[cfg(feature = "server")]
-    Backup(backup::BackupArguments),
+    Backup(server::backup::BackupArguments),
+    /// Former name of `nico server restore`.
     #[cfg(feature = "server")]
-    Restore(backup::RestoreArguments),
+    Restore(server::backup::RestoreArguments),
     /// Run the operator against an existing management cluster.
     ///
     /// Runs the controllers for Machines, NixosConfigurations, MachineOperations, KubernetesClusters, EtcdBackups and
@@ -155,7 +155,7 @@ enum Command {
     /// Try NICO locally, with hosts in Linux namespaces.
     #[cfg(feature = "dev")]
     Sandbox(sandbox::Arguments),
-    /// Validate a GitOps repository without a cluster.
+    /// Validate a Flux repository without a cluster.
     ///
     /// Exit codes: 0 no findings at or above --fail-on, 1 warnings, 2 errors, 3 the check could not be run.
     #[cfg(feature = "gitops")]
@@ -169,7 +169,7 @@ enum Command {
     /// Exit codes: 0 built, 2 the build failed or is incomplete, 3 the build could not be run.
     #[cfg(feature = "gitops")]
     Build(build::Arguments),
-    /// Compare the built objects of two commits.
+    /// Compare two commits of a Flux repository.
     ///
     /// Builds both commits of a GitOps repository and shows the objects that differ. Secrets are redacted.
     ///
@@ -227,9 +227,9 @@ pub fn nico() -> ExitCode {
         Command::Sync(arguments) => block_on(sync::run(*arguments)),
         Command::Kubeconfig(arguments) => block_on(kubeconfig::run(arguments)).map(done),
         #[cfg(feature = "server")]
-        Command::Backup(arguments) => block_on(backup::back_up(arguments)).map(done),
+        Command::Backup(arguments) => block_on(server::backup::back_up(arguments)).map(done),
         #[cfg(feature = "server")]
-        Command::Restore(arguments) => backup::restore(&arguments).map(done),
+        Command::Restore(arguments) => server::backup::restore(&arguments).map(done),
         Command::Operator(arguments) => block_on(operator::run(*arguments)).map(done),
         Command::Pause(arguments) => block_on(clusters::pause::run(arguments, true)).map(done),
         Command::Resume(arguments) => block_on(clusters::pause::run(arguments, false)).map(done),

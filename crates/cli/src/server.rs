@@ -1,5 +1,6 @@
 //! `nico server`: API server, operator and web UI in one process.
 
+pub(crate) mod backup;
 mod kubeconfigs;
 mod names;
 mod stick;
@@ -99,6 +100,8 @@ enum Command {
     /// Create, list and revoke kubeconfigs for the server.
     #[command(subcommand)]
     Kubeconfig(kubeconfigs::Command),
+    Backup(backup::BackupArguments),
+    Restore(backup::RestoreArguments),
     /// Resume the operator after a restore from a backup.
     Resume(Connection),
     Stick(stick::Arguments),
@@ -139,15 +142,17 @@ fn default_directory() -> PathBuf {
         .join("nico/server")
 }
 
-pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let answer = match &arguments.command {
+pub(crate) async fn run(mut arguments: Arguments) -> anyhow::Result<()> {
+    let answer = match arguments.command.take() {
         None => return serve(arguments).await,
-        Some(Command::Kubeconfig(command)) => return kubeconfigs::run(command).await,
-        Some(Command::Stick(arguments)) => stick::run(arguments).await?,
+        Some(Command::Backup(arguments)) => return backup::back_up(arguments).await,
+        Some(Command::Restore(arguments)) => return backup::restore(&arguments),
+        Some(Command::Kubeconfig(command)) => return kubeconfigs::run(&command).await,
+        Some(Command::Stick(arguments)) => stick::run(&arguments).await?,
         Some(Command::Login { view, connection }) => {
             let management = connection.open().await?;
             let failed = format!("cannot create a login link at {}", management.url);
-            let role = if *view { Role::View } else { Role::Admin };
+            let role = if view { Role::View } else { Role::Admin };
             access(management).link(role).await.context(failed)?
         }
         Some(Command::Logout(connection)) => {

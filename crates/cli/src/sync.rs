@@ -77,8 +77,9 @@ enum Command {
         target: Target,
     },
     /// Stop applying commits and correcting drift.
-    Suspend(Target),
-    /// Resume a suspended sync.
+    #[command(visible_alias = "suspend")]
+    Pause(Target),
+    /// Resume a paused sync.
     Resume(Target),
     /// Print the URL and the secret of the webhook.
     Webhook(Target),
@@ -123,9 +124,9 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Some(Command::Resume(target)) => {
             return target.sync_and_report(&target.suspend(false).await?).await;
         }
-        Some(Command::Suspend(target)) => {
+        Some(Command::Pause(target)) => {
             target.suspend(true).await?;
-            "Suspended the sync. Rollouts in progress continue; stop them with `nico pause`."
+            "Paused the sync. Rollouts in progress continue; stop them with `nico pause`."
                 .to_owned()
         }
         Some(Command::Webhook(target)) => {

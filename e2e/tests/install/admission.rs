@@ -85,7 +85,7 @@ async fn invalid_values_and_forced_deletions_are_refused_and_no_other_write_need
 }
 
 async fn invalid_settings_are_refused(lab: &Lab) -> Result<()> {
-    let zone = "spec.rollout.maintenance.timeZone is \"CEST\"; use";
+    let zone = "spec.rollout.schedule.timeZone is \"CEST\"; use";
     // The cluster does not exist in the first round, has no gates in the second, and has valid ones in the third.
     for next in [
         json!({}),
@@ -144,7 +144,7 @@ async fn only_new_gates_and_windows_wait(lab: &Lab) -> Result<()> {
     apply(lab, "new", &json!({"maxUnavailableWorkers": 2}), &[]).await?;
     lab.kubectl(&["annotate", "kcluster/home", "a=b"]).await?;
     let mut without_window = rollout(VALID, "UTC");
-    without_window["maintenance"].take();
+    without_window["schedule"].take();
     apply(lab, "home", &without_window, &[]).await.map(drop)
 }
 
@@ -209,6 +209,6 @@ fn rollout(expression: &str, zone: &str) -> Value {
     let objects = json!({"apiVersion": "v1", "kind": "Pod", "expression": expression});
     json!({
         "gates": [{"name": "pods", "objects": objects}],
-        "maintenance": {"timeZone": zone, "windows": [{"start": "22:00", "end": "04:00"}]},
+        "schedule": {"timeZone": zone, "windows": [{"start": "22:00", "end": "04:00"}]},
     })
 }

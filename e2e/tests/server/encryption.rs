@@ -130,8 +130,8 @@ async fn age_decrypts_the_backups_and_its_own_files_are_restored() -> Result<()>
     let script = r#"age-keygen -o key 2>&1
         nico backup plain.jsonl --data data
         age -e -i key -o by-age plain.jsonl
-        nico restore by-age --age-key-file key --data restored
-        nico backup by-nico --age-key-file key --data restored
+        nico server restore by-age --age-key-file key --data restored
+        nico server backup by-nico --age-key-file key --data restored
         age -d -i key -o decrypted.jsonl by-nico
         nico restore decrypted.jsonl --data decrypted
         grep -qF "$(grep /secrets/default/kept plain.jsonl)" decrypted.jsonl

@@ -62,7 +62,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         return Ok(screen.say(&format!("Ended the override of {name}"))?);
     }
     ensure!(
-        arguments.gates || cluster.spec.rollout().maintenance.is_some(),
+        arguments.gates || cluster.spec.rollout().schedule().is_some(),
         "{name} has no maintenance windows; to skip its gates, add --gates"
     );
     let request = Override {

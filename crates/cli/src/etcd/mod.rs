@@ -26,7 +26,7 @@ use crate::connection::Management;
 /// Back up, restore and defragment the etcd of a cluster.
 ///
 /// A backup has every Kubernetes object of the cluster, and its CAs and token, but no volumes. To back up the NICO
-/// server itself, use `nico backup`.
+/// server itself, use `nico server backup`.
 #[derive(Args)]
 pub(crate) struct Arguments {
     #[command(subcommand)]

@@ -50,7 +50,7 @@ pub(crate) const LISTED: &[Group] = &[
     },
     Group {
         heading: "Server and operator",
-        commands: &["server", "operator", "backup", "restore"],
+        commands: &["server", "operator"],
     },
     Group {
         heading: "GitOps",
@@ -93,7 +93,7 @@ pub(crate) const LISTED: &[Group] = &[
 #[cfg(any(test, all(feature = "mesh", feature = "talos")))]
 pub(crate) const PLUMBING: Group = Group {
     heading: "Plumbing",
-    commands: &["apiserver", "crds", "man"],
+    commands: &["apiserver", "crds", "man", "backup", "restore"],
 };
 
 #[cfg(any(test, all(feature = "mesh", feature = "talos")))]

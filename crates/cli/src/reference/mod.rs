@@ -1,6 +1,7 @@
 //! `nico reference`: the generated pages under `docs/reference/`.
 
 mod commands;
+mod labels;
 mod metrics;
 mod reasons;
 #[cfg(test)]
@@ -28,6 +29,7 @@ pub(crate) fn run(arguments: Arguments, root: &clap::Command) -> anyhow::Result<
     let pages = [
         ("commands.md", commands::page(root)),
         ("detectors.md", nico_health::detect::reference()),
+        ("labels.md", labels::page()?),
         ("metrics.md", metrics::page()),
         ("reasons.md", reasons::page()),
         ("resources.md", resources::page()?),

@@ -1,6 +1,6 @@
 //! `EtcdBackup`: the request for one backup of a cluster's etcd, and then its record.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 use kube::core::Duration;
 use kube::{CustomResource, KubeSchema, ResourceExt};
@@ -115,6 +115,10 @@ pub struct EtcdBackupStatus {
     /// The cluster's settings at the time of the backup.
     #[serde(flatten)]
     pub storage: Storage,
+    /// Conditions `Complete` and `Failed`, as for a Job. Their reason is the phase.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "crate::schema::conditions")]
+    pub conditions: Vec<Condition>,
 }
 
 /// When a cluster's etcd is backed up, and where the backups are stored.

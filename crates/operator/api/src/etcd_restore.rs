@@ -1,6 +1,6 @@
 //! `EtcdRestore`: rebuilds a cluster's control plane from a backup or from a surviving etcd member.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 use kube::{CustomResource, KubeSchema, ResourceExt};
 use schemars::JsonSchema;
@@ -113,6 +113,10 @@ pub struct EtcdRestoreStatus {
     /// Time at which the restore succeeded or failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<Time>,
+    /// Conditions `Complete` and `Failed`, as for a Job. Their reason is the phase.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "crate::schema::conditions")]
+    pub conditions: Vec<Condition>,
 }
 
 /// A step of a restore.

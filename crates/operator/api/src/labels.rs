@@ -45,7 +45,7 @@ pub const JOIN_TARGET: &str = "nico.homystack.com/join-target";
 pub const NONDISRUPTIVE_GENERATION: &str = "nico.homystack.com/nondisruptive-generation";
 
 /// Annotation with the value `true` on a Machine: systems are activated even if the boot check finds
-/// that they could not boot on the host.
+/// that they could not boot on the host. A user sets it.
 pub const SKIP_BOOT_CHECK: &str = "nio.homystack.com/skip-boot-check";
 
 /// Annotation with the value `true` on a MachineOperation: the node can be disrupted safely. The
@@ -137,7 +137,7 @@ pub const CORDONED: &str = "nico.homystack.com/cordoned";
 pub const RESET_HOST_KEY: &str = "nio.homystack.com/reset-host-key";
 
 /// Annotation that triggers an immediate reconcile and resets the backoff whenever its value
-/// changes.
+/// changes. `nico reconcile` sets it.
 pub const RECONCILE_AT: &str = "nio.homystack.com/reconcile-at";
 
 /// Annotation with the value `true` on a KubernetesCluster: has the same effect as `spec.paused`.
@@ -161,7 +161,7 @@ pub const RESTART: &str = "nico.homystack.com/restart";
 pub const OVERRIDE: &str = "nico.homystack.com/override";
 
 /// Annotation with the value `true` on a NixosConfiguration that is being deleted: completes the
-/// deletion without changing the host.
+/// deletion without changing the host. A user sets it.
 pub const FORCE_REMOVE: &str = "nio.homystack.com/force-remove";
 
 /// Annotation on a cluster's NixosConfiguration, set to the object's UID: the cluster has decided that the
@@ -169,10 +169,10 @@ pub const FORCE_REMOVE: &str = "nio.homystack.com/force-remove";
 pub const REMOVAL_APPROVED: &str = "nico.homystack.com/removal-approved";
 
 /// Annotation on a NixosConfiguration, set to the value of `status.fullInstallStartedTime`: allows
-/// erasing the disk again after that full install failed or its outcome is unknown.
+/// erasing the disk again after that full install failed or its outcome is unknown. A user sets it.
 pub const REPEAT_FULL_INSTALL: &str = "nio.homystack.com/repeat-full-install";
 
-/// Annotation on a Machine during and after an EtcdRestore: its [`Mark`](crate::etcd_restore::Mark),
+/// Annotation on a Machine during and after an EtcdRestore: its part in the restore,
 /// as JSON. It is removed once the host may take part in its cluster again. A label with the same name and the value
 /// `true` accompanies it.
 pub const RESTORE: &str = "nico.homystack.com/restore";
@@ -192,7 +192,7 @@ pub const ENROLMENT: &str = "nico.homystack.com/enrolment";
 /// The value of [`ENROLMENT`].
 pub const PENDING: &str = "pending";
 
-/// Annotation on a Machine that has booted from the network: its [`Boot`](crate::netboot::Boot) record, as JSON.
+/// Annotation on a Machine that has booted from the network: the record of that boot, as JSON.
 pub const BOOT: &str = "nico.homystack.com/boot";
 
 /// Annotation on a Machine whose spec is in Git: its `spec.ipAddress`, a space, and the address to which the host has

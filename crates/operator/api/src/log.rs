@@ -8,7 +8,7 @@ use kube::{Resource, ResourceExt};
 
 use crate::NixosConfiguration;
 
-/// The type of such a Secret, and a label on it with the value `failure` or `build`.
+/// Label on a Secret with the log of a NixosConfiguration: `failure` or `build`. It is also the type of that Secret.
 pub const LABEL: &str = "nico.homystack.com/log";
 
 /// The label selector for the logs of failures.

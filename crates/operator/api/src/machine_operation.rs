@@ -1,12 +1,13 @@
 //! `MachineOperation`: a one-time operation on a Machine.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use k8s_openapi::jiff::Timestamp;
 use kube::{CustomResource, KubeSchema, ResourceExt};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::labels;
 use crate::references::LocalReference;
+use crate::{condition, labels};
 
 /// The operation to run, and its target Machine.
 #[derive(CustomResource, KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -159,6 +160,10 @@ pub struct MachineOperationStatus {
     /// Time at which a `PowerCycle` saw the machine off.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub powered_off_at: Option<Time>,
+    /// Conditions `Complete` and `Failed`, as for a Job. Their reason is the phase.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "crate::schema::conditions")]
+    pub conditions: Vec<Condition>,
 }
 
 /// The progress of an operation.
@@ -173,6 +178,32 @@ pub enum OperationPhase {
     Succeeded,
     /// The operation failed, and is not retried.
     Failed,
+}
+
+impl OperationPhase {
+    /// Returns the conditions of an operation, a backup or a restore in this phase.
+    pub fn conditions(
+        self,
+        previous: Option<&Vec<Condition>>,
+        message: Option<&str>,
+        generation: Option<i64>,
+        now: Timestamp,
+    ) -> Vec<Condition> {
+        let mut conditions = previous.cloned().unwrap_or_default();
+        for (kind, phase) in [("Complete", Self::Succeeded), ("Failed", Self::Failed)] {
+            let message = message.filter(|_| self == phase).unwrap_or_default();
+            condition::set(
+                &mut conditions,
+                kind,
+                (self == phase).into(),
+                format!("{self:?}"),
+                message,
+                generation,
+                now,
+            );
+        }
+        conditions
+    }
 }
 
 impl MachineOperationSpec {

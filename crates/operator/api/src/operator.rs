@@ -11,7 +11,7 @@ use crate::labels::PAUSED_AFTER_RESTORE;
 /// Name of the operator's leader election Lease.
 pub const LEASE: &str = "nico-operator";
 
-/// Annotation on that Lease with the version and commit of the current leader.
+/// Annotation on the operator's Lease with the version and commit of the current leader.
 pub const VERSION: &str = "nico.homystack.com/version";
 
 /// Age at which a Lease counts as stale. This is several times the lease duration, to allow for

@@ -239,7 +239,7 @@ reasons! {
         VersionSkew = "A control plane node must be upgraded before a machine with a newer Kubernetes version can join.",
         BackupFirst = "etcd has to be backed up before a control plane node gets another Kubernetes version, or leaves.",
         RemovalNotApproved = "The cluster has `deletionProtection`, and the removal waits for `nico approve`.",
-        OutsideWindow = "None of the windows in `rollout.maintenance` is open.",
+        OutsideWindow = "None of the windows in `rollout.schedule` is open.",
         GateCheck = "One of `rollout.gates` is being checked, or `rollout.soakTime` has not passed yet.",
         GateClosed = "One of `rollout.gates` is closed.",
         Draining = "Pods are being evicted from the node, or its volumes are being detached.",

@@ -28,10 +28,7 @@ pub fn invalid_fields(strategy: &RolloutStrategy) -> Vec<(String, String)> {
         let problem = format!("{field} is invalid: {}", printable(&problem));
         Some((field, problem))
     };
-    let schedule = strategy
-        .maintenance
-        .as_ref()
-        .and_then(window::invalid_field);
+    let schedule = window::invalid_field(strategy);
     let gates = strategy.gates.iter().enumerate();
     gates.filter_map(invalid).chain(schedule).collect()
 }

@@ -19,13 +19,13 @@ use crate::backup::sha256;
 pub(crate) const NAMESPACE: &str = "kube-system";
 pub(crate) const PREFIX: &str = "nico-login-";
 
-/// Label with the [`Role`].
+/// Label on the Secret of a login link or a session of the web UI: its role.
 pub(crate) const ROLE: &str = "nico.homystack.com/login";
-/// Annotation with the expiry time, in RFC 3339 format.
+/// Annotation that accompanies [`ROLE`]: the expiry time (RFC 3339).
 pub(crate) const EXPIRES: &str = "nico.homystack.com/expires";
-/// Annotation with the name of the kubeconfig that created the link.
+/// Annotation that accompanies [`ROLE`]: the name of the kubeconfig that created the link.
 const CREATED_BY: &str = "nico.homystack.com/created-by";
-/// Annotation with the expiry time of that kubeconfig.
+/// Annotation that accompanies [`CREATED_BY`]: the expiry time of that kubeconfig.
 const NOT_AFTER: &str = "nico.homystack.com/not-after";
 
 const LINK_LIFETIME: SignedDuration = SignedDuration::from_mins(15);

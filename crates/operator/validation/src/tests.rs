@@ -102,3 +102,22 @@ fn only_a_confirmation_for_this_object_lifts_the_protection() {
     protected["metadata"]["annotations"][DELETION_CONFIRMED] = json!("7");
     assert_eq!(deletion_refusal(&protected), None);
 }
+
+#[test]
+fn a_renamed_field_wins_over_its_former_name() {
+    let read = |rollout| {
+        let strategy: nico_api::kubernetes_cluster::RolloutStrategy =
+            serde_json::from_value(rollout).unwrap();
+        (
+            strategy.schedule().unwrap().time_zone.clone(),
+            strategy.certificate_renewal_days(),
+        )
+    };
+    let schedule = |zone| json!({"timeZone": zone, "windows": []});
+    let mut rollout =
+        json!({"maintenance": schedule("UTC"), "before": {"certificatesExpiryDays": 60}});
+    assert_eq!(read(rollout.clone()), ("UTC".to_owned(), 60));
+    rollout["schedule"] = schedule("CET");
+    rollout["certificateRenewalDays"] = json!(0);
+    assert_eq!(read(rollout), ("CET".to_owned(), 0));
+}

@@ -6,7 +6,7 @@
 use nico_talos_config::Installer;
 use serde::{Deserialize, Serialize};
 
-/// The name of the annotation; its value is a [`Note`] as JSON.
+/// Annotation on a Node of a Talos cluster: the operation that `nico talos` has begun on it, as JSON.
 pub const ANNOTATION: &str = "nico.homystack.com/talos";
 
 /// Unfinished work on a node.

@@ -34,6 +34,12 @@ pub async fn back_up(cluster: &Cluster<'_>, name: &str) -> Result<String> {
         .await?;
     cluster.write(cluster.control_plane[0], name).await?;
     let output = cluster.nico(&["etcd", "backup", "home"]).await?;
+    let file = output.trim().rsplit('/').next().context("no location")?;
+    let backup = format!("etcdbackup/{}", file.trim_end_matches(".tar.age"));
+    cluster
+        .lab
+        .kubectl(&["wait", "--for=condition=Complete", &backup])
+        .await?;
     cluster
         .write(cluster.control_plane[0], &format!("{name}-later"))
         .await?;

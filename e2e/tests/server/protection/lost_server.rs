@@ -118,7 +118,7 @@ async fn a_server_is_restored_from_s3_and_resets_a_machine_that_it_no_longer_nee
     home.edit(&json!({"spec": {"dataPlane": null}}))?;
     home.push()?;
     home.laptop.environment = vec![("NICO_AGE_KEY_FILE", "backup.agekey".to_owned())];
-    home.run("nico restore server.age")?;
+    home.run("nico server restore server.age")?;
     let (_server, _) = home.laptop.serve().await?;
     home.run("nico server resume")?;
     home.says("nico status", &["waits for approval", VOLUME])

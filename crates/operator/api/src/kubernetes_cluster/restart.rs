@@ -61,9 +61,7 @@ pub struct CertificateStatus {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Before {
-    /// Number of days before its certificates expire at which a node is restarted to renew them, but
-    /// not before the last third of their lifetime. Defaults to 30. The value 0 turns renewal off.
-    // Earlier, a restart of k3s and RKE2 would renew nothing.
+    /// Former name of `rollout.certificateRenewalDays`.
     #[schemars(range(min = 0, max = 89))]
     pub certificates_expiry_days: u16,
 }

@@ -358,10 +358,32 @@ pub struct RolloutStrategy {
     pub reboot: RebootPolicy,
     /// Maintenance windows, outside which the disruption of a healthy node does not begin.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub schedule: Option<Maintenance>,
+    /// Former name of `schedule`. It applies if that is not set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub maintenance: Option<Maintenance>,
-    /// Deadlines before which nodes are restarted.
+    /// Number of days before its certificates expire at which a node is restarted to renew them, but
+    /// not before the last third of their lifetime. Defaults to 30. The value 0 turns renewal off.
+    // Earlier, a restart of k3s and RKE2 would renew nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 89))]
+    pub certificate_renewal_days: Option<u16>,
+    /// Former place of `certificateRenewalDays`. It applies if that is not set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<Before>,
+}
+
+impl RolloutStrategy {
+    /// Returns the maintenance windows, under either of their names.
+    pub fn schedule(&self) -> Option<&Maintenance> {
+        self.schedule.as_ref().or(self.maintenance.as_ref())
+    }
+
+    /// Returns `certificateRenewalDays`, under either of its names, or its default.
+    pub fn certificate_renewal_days(&self) -> u16 {
+        self.certificate_renewal_days
+            .unwrap_or(self.before.unwrap_or_default().certificates_expiry_days)
+    }
 }
 
 impl Default for RolloutStrategy {
@@ -380,7 +402,9 @@ impl Default for RolloutStrategy {
             soak_time: None,
             on_failure: FailurePolicy::default(),
             reboot: RebootPolicy::default(),
+            schedule: None,
             maintenance: None,
+            certificate_renewal_days: None,
             before: None,
         }
     }

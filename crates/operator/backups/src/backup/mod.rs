@@ -106,6 +106,15 @@ async fn report(
     backup: &EtcdBackup,
     status: &EtcdBackupStatus,
 ) -> Result<(), Error> {
+    let status = &EtcdBackupStatus {
+        conditions: status.phase.unwrap_or_default().conditions(
+            backup.status.as_ref().map(|it| &it.conditions),
+            status.message.as_deref(),
+            backup.metadata.generation,
+            Timestamp::now(),
+        ),
+        ..status.clone()
+    };
     status::apply(
         &environment.context.client,
         BACKUP_CONTROLLER,

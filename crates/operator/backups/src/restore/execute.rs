@@ -2,6 +2,7 @@
 
 use std::io;
 
+use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use kube::api::PostParams;
 use nico_api::etcd_backup::Trigger;
@@ -134,6 +135,15 @@ impl<'a> Executor<'a> {
         let Objects {
             restore, cluster, ..
         } = &mut self.objects;
+        let desired = &EtcdRestoreStatus {
+            conditions: desired.phase.unwrap_or_default().conditions(
+                restore.status.as_ref().map(|it| &it.conditions),
+                desired.message.as_deref(),
+                restore.metadata.generation,
+                Timestamp::now(),
+            ),
+            ..desired.clone()
+        };
         if restore.status.as_ref() == Some(desired) {
             return Ok(());
         }

@@ -98,8 +98,14 @@ async fn report(
     context: &Context,
     api: &Api<MachineOperation>,
     operation: &MachineOperation,
-    status: MachineOperationStatus,
+    mut status: MachineOperationStatus,
 ) -> Result<(), kube::Error> {
+    status.conditions = status.phase.unwrap_or_default().conditions(
+        operation.status.as_ref().map(|it| &it.conditions),
+        status.message.as_deref(),
+        operation.metadata.generation,
+        Timestamp::now(),
+    );
     if operation.status.as_ref() == Some(&status) {
         return Ok(());
     }

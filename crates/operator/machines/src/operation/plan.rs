@@ -252,6 +252,7 @@ pub(super) fn plan_for_host(
     };
     if !is_running {
         return Step::Report(MachineOperationStatus {
+            conditions: vec![],
             phase: Some(OperationPhase::Running),
             message: Some(describe(&command)),
             started_at: Some(Time(now)),

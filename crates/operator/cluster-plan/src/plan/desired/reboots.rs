@@ -15,7 +15,7 @@ use crate::plan::known::revision::{has_deferred_reboot, is_same_revision, may_re
 
 /// Whether updates may reboot their machine, but only in a window.
 pub(crate) fn are_confined(strategy: &RolloutStrategy) -> bool {
-    let scope = strategy.maintenance.as_ref().map(|it| it.scope);
+    let scope = strategy.schedule().map(|it| it.scope);
     strategy.reboot == RebootPolicy::IfNeeded && scope == Some(MaintenanceScope::Reboots)
 }
 

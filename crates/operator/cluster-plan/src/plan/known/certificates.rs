@@ -25,15 +25,15 @@ pub(crate) fn of<'a>(view: &MachineView<'a>) -> Option<&'a Certificate> {
 }
 
 pub(crate) fn is_renewal_on(strategy: &RolloutStrategy) -> bool {
-    strategy.before.unwrap_or_default().certificates_expiry_days > 0
+    strategy.certificate_renewal_days() > 0
 }
 
 /// The time before its expiry at which a certificate is due. Without renewal, this is the time for a warning.
 fn lead(certificate: &Certificate, strategy: &RolloutStrategy) -> SignedDuration {
-    let before = strategy.before.filter(|_| is_renewal_on(strategy));
-    let Before {
-        certificates_expiry_days: days,
-    } = before.unwrap_or_default();
+    let days = match strategy.certificate_renewal_days() {
+        0 => Before::default().certificates_expiry_days,
+        days => days,
+    };
     let lifetime = certificate
         .not_after
         .0

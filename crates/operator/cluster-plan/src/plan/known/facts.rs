@@ -36,7 +36,11 @@ pub(crate) struct Facts {
 }
 
 /// The cases in which waiting for certainty would keep a fix from the machine that needs it. The quorum of etcd
-/// is checked in all of them.
+/// is checked in all of them. While the API responds, that check counts a changed member as down until it passes its
+/// health check, but two such members do not wait for each other.
+///
+/// One more exception needs no rule here: if no API server has run for a minute, a control plane node that may have data
+/// and has lost its configuration counts as a member, and its configuration is recreated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Repair {
     /// The cluster's API has never responded. A machine that runs its configuration counts as serving.
@@ -45,7 +49,7 @@ pub(crate) enum Repair {
     LastSeenDown,
     /// A control plane without a Node cannot be inspected, and nothing else could show that it is down.
     NoAnswer,
-    /// A part of the host's control plane keeps failing, whatever its Node shows.
+    /// A part of the host's control plane keeps failing, whatever its Node shows. It is still drained before a removal.
     FailedControlPlane,
     /// The Node appears Ready, but has not passed the health check of its last change.
     UnverifiedChange,

@@ -1,4 +1,7 @@
 //! The disruption check: the only source of the [`Permit`] that every activation, reboot and removal needs.
+//!
+//! While the API is down and too few hosts are reachable for a quorum, a node whose etcd still runs gets no commit that another
+//! one has activated without passing its health check.
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use nico_api::EtcdRestore;

@@ -123,7 +123,7 @@ pub(super) fn of_plan(
             || annotations
                 .previous()
                 .is_some_and(|it| token.delivered_by(&it) != token.value);
-        let scope = strategy.maintenance.as_ref().map(|it| it.scope);
+        let scope = strategy.schedule().map(|it| it.scope);
         let needs_window = scope.is_some_and(|it| {
             if it == MaintenanceScope::All {
                 !has_old_token
@@ -156,7 +156,7 @@ pub(crate) fn situations(world: &World, observed: &Observed, plan: &Plan) -> Vec
         .spec
         .rollout
         .as_ref()
-        .and_then(|it| Some(it.maintenance.as_ref()?.scope));
+        .and_then(|it| Some(it.schedule()?.scope));
     let is_finished = scope == Some(MaintenanceScope::All)
         && world.rest_of_window() == 0
         && observed.cluster.active_override(at(world.now)).is_none()

@@ -57,7 +57,7 @@ impl World {
         let window =
             |hour| json!({"start": format!("{hour}:00"), "end": format!("{hour}:{WINDOW_END}")});
         let maintenance = |scope| json!({"timeZone": "UTC", "scope": scope, "windows": Vec::from_iter((0..24).map(window))});
-        rollout.maintenance = waits
+        rollout.schedule = waits
             .window
             .map(|it| serde_json::from_value(maintenance(it)).unwrap());
         if waits.window == Some(MaintenanceScope::Reboots) {

@@ -85,12 +85,7 @@ fn of_blocker(subject: &Subject<'_>, blocker: &BlockerStatus) -> Option<Notice> 
     let machine = blocker.machine.as_ref().filter(|_| explains(blocker))?;
 
     let is_window = blocker.reason == BlockerReason::OutsideWindow.as_str();
-    let scope = subject
-        .cluster
-        .spec
-        .rollout()
-        .maintenance
-        .map(|it| it.scope);
+    let scope = subject.cluster.spec.rollout().schedule().map(|it| it.scope);
     let change = match blocker.change {
         Change::Reboot if is_window && scope == Some(MaintenanceScope::Reboots) => "reboot",
         Change::Update | Change::Join => "update",

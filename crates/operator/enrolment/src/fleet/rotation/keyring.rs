@@ -14,7 +14,7 @@ use serde_json::{Map, Value, json};
 
 use super::plan::SecretState;
 
-/// The annotation of a Secret whose rotation is unfinished. Its value is the fingerprint of the new key.
+/// Annotation on the Secret of an SSH key whose rotation is unfinished: the fingerprint of the new key.
 const IN_PROGRESS: &str = "nico.homystack.com/key-rotation";
 
 /// Field managers that write a Secret once, and therefore never restore the old key.

@@ -174,7 +174,7 @@ mod tests {
                         operation.status = Some(MachineOperationStatus {
                             boot_id: responds.then(String::new),
                             ..status
-                        })
+                        });
                     }
                     PowerStep::ShutDown => log.push("shutdown"),
                     PowerStep::Switch { on } => {

@@ -139,7 +139,7 @@ impl<'a> Cluster<'a> {
     }
 
     fn windows(&self) -> Option<String> {
-        let maintenance = self.object.spec.rollout.as_ref()?.maintenance.as_ref()?;
+        let maintenance = self.object.spec.rollout.as_ref()?.schedule()?;
         let windows = maintenance.windows.iter().map(|window| {
             let days = Vec::from_iter(
                 window

@@ -1,4 +1,4 @@
-//! `nico backup` and `nico restore`.
+//! `nico server backup` and `nico server restore`.
 
 use std::fs;
 use std::path::PathBuf;
@@ -8,9 +8,9 @@ use clap::Args;
 use nico_runtime::files::write_private;
 use nico_server::{BACKUP_PATH, Backup, restore};
 
+use super::{Data, Keys};
 use crate::connection::{Connection, Management};
 use crate::output::Screen;
-use crate::server::{Data, Keys};
 
 /// Back up the NICO server to a file.
 ///
@@ -36,7 +36,7 @@ pub(crate) struct BackupArguments {
 /// paused: you can inspect all resources, but nothing is reconciled until you run `nico server resume`.
 #[derive(Args)]
 pub(crate) struct RestoreArguments {
-    /// A file written by `nico backup`, or one from the `backups` subdirectory of a data directory.
+    /// A file written by `nico server backup`, or one from the `backups` subdirectory of a data directory.
     file: PathBuf,
     #[command(flatten)]
     data: Data,
