@@ -10,6 +10,7 @@ let
     inherit lib;
     git = package "git";
     git-lfs = package "git-lfs";
+    ipmitool = package "ipmitool";
     zstd = package "zstd";
     gnupg = package "gnupg";
     makeBinaryWrapper = package "wrapper";

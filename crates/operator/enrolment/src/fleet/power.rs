@@ -124,7 +124,6 @@ impl Fleet {
         Ok(status
             .blockers
             .into_iter()
-            .filter(|it| it.phase != Some(Phase::Verify))
             .find(|it| it.change == Change::Reboot && it.machine == machine.metadata.name))
     }
 
