@@ -125,7 +125,7 @@ async fn the_simulated_demo_ends_with_success_and_leaves_nothing() -> Result<()>
     let id = demo.id()?;
     let (status, output) = demo.end()?;
     ensure!(status.success(), "{status}\n{output}");
-    ensure!(output.contains("From `kubectl apply` to Ready"), "{output}");
+    ensure!(output.contains("From `git push` to Ready"), "{output}");
     say(&output);
     assert_eq!(remains(&id), Vec::<String>::new());
     Ok(())
@@ -160,7 +160,7 @@ async fn an_impatient_user_does_not_keep_the_demo_from_cleaning_up() -> Result<(
         return Ok(());
     }
     let mut demo = Demo::simulated()?;
-    demo.read_until("kubectl apply -f machines.yaml")?;
+    demo.read_until("git push")?;
     let id = demo.id()?;
     demo.signal_until_it_ends("INT")?;
     let (status, output) = demo.end()?;
@@ -175,7 +175,7 @@ async fn what_a_killed_demo_leaves_is_removed_by_clean() -> Result<()> {
         return Ok(());
     }
     let mut demo = Demo::simulated()?;
-    demo.read_until("both are ready")?;
+    demo.read_until("the server is ready")?;
     let id = demo.id()?;
     demo.signal("KILL")?;
     demo.end()?;
@@ -184,6 +184,34 @@ async fn what_a_killed_demo_leaves_is_removed_by_clean() -> Result<()> {
         "a killed demo cannot have cleaned up"
     );
     clean(&id).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_kept_demo_has_a_web_ui() -> Result<()> {
+    if skipped() {
+        return Ok(());
+    }
+    let mut demo = Demo::start(&["--simulated", "--keep"])?;
+    demo.read_until("/ui/login/")?;
+    let link = demo.seen.split_whitespace().last().unwrap_or_default();
+    let options = [
+        "--insecure",
+        "--location",
+        "--noproxy",
+        "*",
+        "--cookie",
+        "",
+        "--data",
+        "",
+    ];
+    let page = nico_e2e::output(Command::new("curl").args(options).arg(link));
+    demo.signal("INT")?;
+    let (status, output) = demo.end()?;
+    ensure!(
+        status.success() && page?.contains("/ui/clusters/default/home"),
+        "{output}"
+    );
+    Ok(())
 }
 
 async fn clean(id: &str) -> Result<()> {
@@ -214,6 +242,7 @@ async fn on_real_kubernetes_a_good_commit_rolls_out_and_a_bad_one_is_contained()
         "✓ every node runs the commit, and no request failed",
         "which was rolled back and is serving again",
         "stayed available",
+        "nico rollback home",
         "✓ the cluster is deleted",
     ] {
         ensure!(output.contains(claim), "the output lacks: {claim}");

@@ -2,10 +2,12 @@
 //! step, with the commands that a user would type.
 
 mod availability;
+mod commands;
 mod narrator;
 mod rollouts;
 mod story;
 mod terminal;
+mod up;
 mod view;
 
 use std::io::{self, BufRead, Write};
@@ -115,7 +117,7 @@ pub enum DemoError {
     /// The API server of a host cannot be probed.
     #[error("cannot create a client for the API server of a host")]
     Probe(#[source] io::Error),
-    /// A rollout did not do what the demo claims.
+    /// A command or a rollout did not do what the demo claims.
     #[error("{0}")]
     Rollout(String),
     /// Something is left after the deletion.
@@ -192,12 +194,10 @@ fn choose_kubernetes(options: &DemoOptions) -> (Kubernetes, String) {
 pub async fn up(options: UpOptions) -> Result<(), DemoError> {
     tools::check(tools::FOR_CLUSTERS)?;
     let mut narrator = Narrator::new(3, shutdown::on_signal(SecondSignal::ChangesNothing)?);
-    narrator.is_verbose = true;
-    let mut stack = narrator.start(&options.nico, &options.kubernetes).await?;
-    narrator.step("Five machines, ready to use");
-    narrator
-        .describe_machines(&stack, &options.kubernetes)
-        .await?;
+
+    let sandbox = narrator.start_hosts(&options.nico, &options.kubernetes)?;
+    let mut stack = narrator.start_operator(sandbox).await?;
+    narrator.apply_machines(&stack, &options.kubernetes).await?;
     narrator.stay_up(&mut stack, false).await?;
     task::spawn_blocking(|| stack.remove()).await??;
     Ok(())

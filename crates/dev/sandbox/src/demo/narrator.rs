@@ -25,8 +25,6 @@ const OPERATOR_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The output of a story. Every wait ends with [`DemoError::Interrupted`] on Ctrl-C.
 pub(super) struct Narrator {
     pub(super) terminal: Terminal,
-    /// Whether routine commands are shown with their output.
-    pub(super) is_verbose: bool,
     /// If set, the live view has a column for the API servers.
     pub(super) availability: Option<Availability>,
     stop: CancellationToken,
@@ -38,7 +36,7 @@ impl Narrator {
     pub(super) fn new(steps: usize, stop: CancellationToken) -> Self {
         Self {
             terminal: Terminal::new(),
-            is_verbose: false,
+
             availability: None,
             stop,
             step: 0,
@@ -63,20 +61,6 @@ impl Narrator {
         let output = self.unless_interrupted(kubectl.run(arguments)).await??;
         self.terminal.output(&output);
         Ok(output)
-    }
-
-    /// Runs and shows a command whose output is of little interest.
-    pub(super) async fn routine(
-        &mut self,
-        kubectl: &Kubectl,
-        arguments: &[&str],
-    ) -> Result<(), DemoError> {
-        self.terminal.command(&command_line(arguments));
-        let output = self.unless_interrupted(kubectl.run(arguments)).await??;
-        if self.is_verbose {
-            self.terminal.output(&output);
-        }
-        Ok(())
     }
 
     /// Runs and shows a command that takes long, with the live view below it.
@@ -174,7 +158,7 @@ impl Narrator {
             String::new(),
             format!("  cd {}", directory.display()),
             format!("  export KUBECONFIG={}", stack.kubeconfig().display()),
-            "  kubectl get mach,nixconf,kcluster".to_owned(),
+            format!("  {} status", stack.sandbox().nico().display()),
         ];
         if with_cluster {
             text.push(format!(
@@ -194,6 +178,13 @@ impl Narrator {
             text.push(format!(
                 "  nsenter --all --wd --target {init} sh    # on {}",
                 host.name()
+            ));
+        }
+        if with_cluster {
+            let link = super::commands::nico(stack, "server login").await?;
+            text.push(format!(
+                "\nOpen the web UI in a browser on this machine:\n\n  {}",
+                link.trim()
             ));
         }
         for line in text {
@@ -234,15 +225,8 @@ impl Narrator {
     }
 }
 
-/// A `kubectl` command as it would be typed into a shell.
 fn command_line(arguments: &[&str]) -> String {
-    let quoted = arguments
-        .iter()
-        .map(|argument| match argument.contains('"') {
-            true => format!(" '{argument}'"),
-            false => format!(" {argument}"),
-        });
-    format!("kubectl{}", quoted.collect::<String>())
+    format!("kubectl {}", arguments.join(" "))
 }
 
 async fn snapshot(client: &Client) -> Result<Snapshot, kube::Error> {

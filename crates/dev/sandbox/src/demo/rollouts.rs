@@ -9,10 +9,11 @@ use std::time::{Duration, Instant};
 use kube::Client;
 use kube::api::Api;
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, conditions};
-use nico_api::{KubernetesCluster, condition, labels};
+use nico_api::{KubernetesCluster, condition};
 
 use super::DemoError;
 use super::availability::{Availability, Probes};
+use super::commands::MANIFEST;
 use super::narrator::{Narrator, REFRESH};
 use super::terminal::Style;
 use crate::kubeadm::Settings;
@@ -22,10 +23,10 @@ use crate::stack::Stack;
 /// How long a rollout may take; several times the usual.
 const TIMEOUT: Duration = Duration::from_secs(420);
 
+const IMPATIENCE: &str = "nodeReadyTimeout: 20s";
 const MAX_PODS: &str = "--max-pods=64";
 const MISTYPED_FLAG: &str = "--audit-log-maxagee=30";
 
-const PATCH: [&str; 5] = ["patch", "kcluster", CLUSTER_NAME, "--type=merge", "-p"];
 const KUBECONFIG: &str = "--kubeconfig=home.kubeconfig";
 
 /// How a rollout ended.
@@ -69,9 +70,7 @@ impl Narrator {
         self.terminal.command(&format!(
             "$EDITOR settings.nix    # kubeletFlags = [ \"{MAX_PODS}\" ];"
         ));
-        let commit = self
-            .push(stack, &settings, "Allow 64 Pods on a node")
-            .await?;
+        let commit = self.push_settings(stack, &settings, "Allow 64 Pods on a node")?;
         self.follow_rollout(stack, &commit).await?;
         self.check_max_pods(stack).await?;
         self.check_client(stack).await?;
@@ -82,16 +81,19 @@ impl Narrator {
 
         let begun = self.step("A bad commit: a typo in an API server flag");
         // The default would make the audience wait ten minutes for the rollback.
-        let timeout = r#"{"spec":{"rollout":{"nodeReadyTimeout":"20s"}}}"#;
-        self.routine(&stack.kubectl(), &[&PATCH[..], &[timeout]].concat())
-            .await?;
+        let repository = stack.sandbox().repository();
+        let manifest = repository.read(MANIFEST)?;
+        let (start, _) = manifest.split_once("rollout:").unwrap_or_default();
+        repository.write(
+            MANIFEST,
+            &format!("{start}rollout: {{minHealthyTime: 5s, {IMPATIENCE}}}\n"),
+        )?;
+        self.terminal
+            .command(&format!("$EDITOR {MANIFEST}    # {IMPATIENCE}"));
         self.stop_bad_commit(stack, settings.clone()).await?;
-        let revert = self.push(stack, &settings, "Revert the flag").await?;
-        // The revert needs the default, because the kubelet reconnects to its API server with a backoff.
-        // Before the push, this change would retry the bad commit.
-        let default = r#"{"spec":{"rollout":{"nodeReadyTimeout":null}}}"#;
-        self.routine(&stack.kubectl(), &[&PATCH[..], &[default]].concat())
-            .await?;
+        self.terminal.command("git revert --no-commit HEAD");
+        repository.write(MANIFEST, &manifest)?;
+        let revert = self.push_settings(stack, &settings, "Revert the flag")?;
         self.follow_rollout(stack, &revert).await?;
         self.check_client(stack).await?;
         self.terminal.done(
@@ -121,9 +123,7 @@ impl Narrator {
         self.terminal.command(&format!(
             "$EDITOR settings.nix    # apiServerFlags = [ \"{MISTYPED_FLAG}\" ];"
         ));
-        let commit = self
-            .push(stack, &settings, "Keep audit logs for 30 days")
-            .await?;
+        let commit = self.push_settings(stack, &settings, "Keep audit logs for 30 days")?;
         let stopped_and_recovered = async {
             let Outcome::Stopped { failed, message } = outcome(&client, &commit).await? else {
                 return Err(DemoError::Rollout(
@@ -132,7 +132,7 @@ impl Narrator {
             };
             let recovered = probes.wait_for(|probes| probes.values().all(|it| it.is_ready));
             match tokio::time::timeout(TIMEOUT, recovered).await {
-                Ok(Ok(probes)) => Ok((failed, message, probes.clone())),
+                Ok(Ok(probes)) => Ok((failed, probes.clone())),
                 _ => Err(DemoError::Rollout(format!(
                     "an API server is still down after: {message}"
                 ))),
@@ -142,9 +142,8 @@ impl Narrator {
             .with_view(&client, Instant::now(), stopped_and_recovered)
             .await;
         self.availability = None;
-        let (failed, message, probes) = result??;
-        self.terminal
-            .paragraph(&format!("RollingOut=False, NodeFailed: {message}"));
+        let (failed, probes) = result??;
+        self.show_status(stack, "was rolled back").await?;
         for claim in containment(&failed, &probes).map_err(DemoError::Rollout)? {
             self.terminal.line(Style::Good, &format!("      ✓ {claim}"));
         }
@@ -165,26 +164,17 @@ impl Narrator {
         }
     }
 
-    async fn push(
+    fn push_settings(
         &mut self,
         stack: &Stack,
         settings: &Settings,
         message: &str,
     ) -> Result<String, DemoError> {
-        self.terminal
-            .command(&format!("git commit -am '{message}' && git push"));
-        let commit = settings.commit(stack.sandbox().repository(), message)?;
-        // Otherwise the operator would take up to 30 s to notice the commit.
-        let annotation = format!("{}={}", labels::RECONCILE_AT, &commit[..7]);
-        let annotate = [
-            "annotate",
-            "kcluster",
-            CLUSTER_NAME,
-            &annotation,
-            "--overwrite",
-        ];
-        self.routine(&stack.kubectl(), &annotate).await?;
-        Ok(commit)
+        stack
+            .sandbox()
+            .repository()
+            .write(Settings::FILE, &settings.to_nix())?;
+        self.push(stack, message)
     }
 
     async fn check_max_pods(&mut self, stack: &Stack) -> Result<(), DemoError> {

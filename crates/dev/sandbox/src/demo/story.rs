@@ -1,4 +1,4 @@
-//! The steps that every sandbox goes through: hosts, management cluster, a cluster, its deletion.
+//! The steps of every demo: hosts, the server, a cluster, and its deletion.
 
 use std::fs;
 use std::path::Path;
@@ -9,16 +9,18 @@ use kube::api::{Api, ListParams};
 use kube::{Client, ResourceExt};
 use tokio::task;
 
+use super::commands::{self, MANIFEST};
 use super::narrator::{Narrator, REFRESH};
 use super::terminal::Style;
 use super::{DemoError, DemoOptions, Kubernetes};
+use crate::flake::SUBDIRECTORY;
 use crate::manifests::{self, CLUSTER_NAME, KEY_SECRET};
 use crate::sandbox::{FIVE_HOSTS, Sandbox, SandboxError};
 use crate::stack::{self, Stack};
 use crate::state::file_error;
 use crate::{kubeadm, proof};
 
-/// How long the cluster may take to become Ready, and to be deleted; several times the usual.
+/// How long the cluster may take to become Ready; several times the usual.
 const TIMEOUT: &str = "--timeout=10m";
 
 /// How long processes of the operator's last inspection may remain on a free host.
@@ -32,7 +34,12 @@ impl Narrator {
         kubernetes: &Kubernetes,
     ) -> Result<(), DemoError> {
         let started = Instant::now();
-        let mut stack = self.start(&options.nico, kubernetes).await?;
+        let sandbox = self.start_hosts(&options.nico, kubernetes)?;
+        let begun = self.step("The NICO server: an API, the operator and a web UI in one process");
+        self.terminal.command("nico server &");
+        let mut stack = task::block_in_place(|| Stack::start_server(sandbox))?;
+        self.check_interrupt()?;
+        self.terminal.done(begun.elapsed(), "the server is ready");
         let told = self
             .tell_of_the_cluster(options, kubernetes, &mut stack)
             .await;
@@ -54,7 +61,7 @@ impl Narrator {
         );
         self.terminal.line(Style::Plain, "");
         let summary = format!(
-            "From `kubectl apply` to Ready: {:.1} s. Total: {:.1} s.",
+            "From `git push` to Ready: {:.1} s. Total: {:.1} s.",
             ready_after.as_secs_f64(),
             started.elapsed().as_secs_f64()
         );
@@ -62,12 +69,11 @@ impl Narrator {
         Ok(())
     }
 
-    /// Starts the hosts and the management cluster, in two steps.
-    pub(super) async fn start(
+    pub(super) fn start_hosts(
         &mut self,
         nico: &Path,
         kubernetes: &Kubernetes,
-    ) -> Result<Stack, DemoError> {
+    ) -> Result<Sandbox, DemoError> {
         let begun =
             self.step("Five hosts, each with its own address, sshd, host key, /nix and /etc");
         let sandbox = task::block_in_place(|| {
@@ -94,41 +100,34 @@ impl Narrator {
         self.terminal
             .done(begun.elapsed(), "all respond on port 22");
 
-        let begun =
-            self.step("A management cluster: `nico apiserver` and `nico operator`, two processes");
-        let mut stack = task::block_in_place(|| Stack::start(sandbox, &[]))?;
-        self.check_interrupt()?;
-        let kubectl = stack.kubectl();
-        let crds = kubectl.directory().join("crds");
-        fs::create_dir_all(&crds).map_err(file_error("create", &crds))?;
-        for (name, crd) in nico_api::crds::all() {
-            // JSON is YAML too.
-            write(&crds.join(name), &serde_json::to_string_pretty(&crd)?)?;
-        }
-        self.routine(&kubectl, &["apply", "-f", "crds/"]).await?;
-        let wait = ["wait", "--for=condition=Established", "crd", "--all"];
-        self.routine(&kubectl, &wait).await?;
-        task::block_in_place(|| stack.start_operator())?;
-        self.check_interrupt()?;
-        self.terminal.done(begun.elapsed(), "both are ready");
-        Ok(stack)
+        Ok(sandbox)
     }
 
-    /// The steps after the start; returns the time from the first `apply` to Ready.
+    /// The steps after the start; returns the time from the first push to Ready.
     async fn tell_of_the_cluster(
         &mut self,
         options: &DemoOptions,
         kubernetes: &Kubernetes,
         stack: &mut Stack,
     ) -> Result<Duration, DemoError> {
-        let (client, kubectl) = (stack.client().await?, stack.kubectl());
+        let (client, repository) = (stack.client().await?, stack.sandbox().repository().clone());
 
         let applied = self.step("From Git to a cluster: three control plane nodes and two workers");
-        self.describe_machines(stack, kubernetes).await?;
-        self.form_cluster(stack, "cluster.yaml", applied).await?;
+        self.prepare(stack, kubernetes).await?;
+        repository.write(
+            "manifests/machines.yaml",
+            &manifests::machines(stack.sandbox()),
+        )?;
+        repository.write(MANIFEST, &manifest(stack.sandbox(), kubernetes))?;
+        self.terminal.command("git add manifests");
+        self.push(stack, "Add five machines and a cluster")?;
+        let source = format!("{} --path {SUBDIRECTORY}/manifests", repository.url());
+        self.nico(stack, &format!("sync enable {source} --interval 5s"))
+            .await?;
+        self.form_cluster(stack, applied).await?;
         let ready_after = applied.elapsed();
 
-        let begun = self.step("The workload cluster, with the kubeconfig from its Secret");
+        let begun = self.step("Using the cluster");
         self.use_cluster(stack).await?;
         match kubernetes {
             Kubernetes::Simulated | Kubernetes::Simulation(_) => {
@@ -155,9 +154,11 @@ impl Narrator {
         if let Kubernetes::Simulated = kubernetes {
             let applied =
                 self.step("Reusing the same machines: workers become control plane nodes");
-            let path = kubectl.directory().join("exchanged.yaml");
-            write(&path, &manifests::exchanged_cluster(stack.sandbox()))?;
-            self.form_cluster(stack, "exchanged.yaml", applied).await?;
+            repository.write(MANIFEST, &manifests::exchanged_cluster(stack.sandbox()))?;
+            self.terminal.command("git add manifests");
+            self.push(stack, "Add a cluster with other roles")?;
+            self.nico(stack, "sync").await?;
+            self.form_cluster(stack, applied).await?;
             self.use_cluster(stack).await?;
             self.delete_cluster(stack).await?;
         }
@@ -167,82 +168,64 @@ impl Narrator {
         Ok(ready_after)
     }
 
-    async fn form_cluster(
-        &mut self,
-        stack: &Stack,
-        file: &str,
-        since: Instant,
-    ) -> Result<(), DemoError> {
+    async fn form_cluster(&mut self, stack: &Stack, since: Instant) -> Result<(), DemoError> {
         let (client, kubectl) = (stack.client().await?, stack.kubectl());
-        self.routine(&kubectl, &["apply", "-f", file]).await?;
+
         let resource = format!("kcluster/{CLUSTER_NAME}");
         let wait = ["wait", "--for=condition=Ready", &resource, TIMEOUT];
         self.user_with_view(&kubectl, &wait, &client, since).await?;
+        self.show_status(stack, "Ready").await?;
         self.terminal.done(since.elapsed(), "the cluster is Ready");
         Ok(())
     }
 
     async fn delete_cluster(&mut self, stack: &Stack) -> Result<(), DemoError> {
-        let (client, kubectl) = (stack.client().await?, stack.kubectl());
         let begun = Instant::now();
-        let delete = ["delete", "kcluster", CLUSTER_NAME, TIMEOUT];
-        self.user_with_view(&kubectl, &delete, &client, begun)
-            .await?;
+        // A commit that only removes the manifest deletes nothing.
+        self.terminal.command(&format!("git rm {MANIFEST}"));
+        stack.sandbox().repository().remove(MANIFEST)?;
+        self.push(stack, "Remove the cluster")?;
+        self.nico(stack, "sync").await?;
+        let delete = format!("delete {CLUSTER_NAME} --yes --wait");
+        self.terminal.command(&format!("nico {delete}"));
+        self.with_view(
+            &stack.client().await?,
+            begun,
+            commands::nico(stack, &delete),
+        )
+        .await??;
         self.terminal
             .done(begun.elapsed(), "the cluster is deleted");
         Ok(())
     }
 
-    /// Applies the SSH key and the Machines, and writes the manifests that remain to be applied.
-    pub(super) async fn describe_machines(
+    /// Stores the SSH key, and writes the manifest of a workload if the cluster can run one.
+    pub(super) async fn prepare(
         &mut self,
         stack: &Stack,
         kubernetes: &Kubernetes,
     ) -> Result<(), DemoError> {
-        let (sandbox, kubectl) = (stack.sandbox(), stack.kubectl());
-        let directory = kubectl.directory();
-        write(
-            &directory.join("machines.yaml"),
-            &manifests::machines(sandbox),
-        )?;
-        let cluster = match kubernetes {
-            Kubernetes::Simulated | Kubernetes::Simulation(_) => manifests::cluster(sandbox),
-            Kubernetes::Kubeadm(_) => {
-                write(&directory.join("web.yaml"), kubeadm::WORKLOAD)?;
-                manifests::kubeadm_cluster(sandbox)
-            }
-            Kubernetes::K3s(_) => {
-                write(&directory.join("web.yaml"), kubeadm::WORKLOAD)?;
-                manifests::real_k3s_cluster(sandbox)
-            }
-        };
-        write(&directory.join("cluster.yaml"), &cluster)?;
-
+        let kubectl = stack.kubectl();
+        if let Kubernetes::Kubeadm(_) | Kubernetes::K3s(_) = kubernetes {
+            write(&kubectl.directory().join("web.yaml"), kubeadm::WORKLOAD)?;
+        }
         let from_file = "--from-file=ssh-privatekey=/dev/stdin";
         let create = ["create", "secret", "generic", KEY_SECRET, from_file];
         self.terminal
             .command(&format!("kubectl {} < id_ed25519", create.join(" ")));
-        let output = kubectl
-            .run_with_input(&create, &sandbox.private_key()?)
+        kubectl
+            .run_with_input(&create, &stack.sandbox().private_key()?)
             .await?;
-        if self.is_verbose {
-            self.terminal.output(&output);
-        }
-        self.routine(&kubectl, &["apply", "-f", "machines.yaml"])
-            .await
+        Ok(())
     }
 
     /// Fetches the kubeconfig of the workload cluster, and checks that every host is a Ready Node.
     async fn use_cluster(&mut self, stack: &Stack) -> Result<(), DemoError> {
         let kubectl = &stack.kubectl();
-        let secret = format!("{CLUSTER_NAME}-kubeconfig");
         let file = format!("{CLUSTER_NAME}.kubeconfig");
-        let template = "{{.data.kubeconfig | base64decode}}";
-        let get = ["get", "secret", &secret, "--template", template];
-        self.terminal.command(&format!(
-            "kubectl get secret {secret} --template '{template}' > {file}"
-        ));
-        let kubeconfig = kubectl.run(&get).await?;
+        let get = format!("kubeconfig {CLUSTER_NAME} --file -");
+        self.terminal.command(&format!("nico {get} > {file}"));
+        let kubeconfig = commands::nico(stack, &get).await?;
         let path = kubectl.directory().join(&file);
         write(&path, &kubeconfig)?;
         self.user(kubectl, &["--kubeconfig", &file, "get", "nodes"])
@@ -296,6 +279,15 @@ impl Narrator {
     }
 }
 
+/// The manifest of the cluster.
+pub(super) fn manifest(sandbox: &Sandbox, kubernetes: &Kubernetes) -> String {
+    match kubernetes {
+        Kubernetes::Simulated | Kubernetes::Simulation(_) => manifests::cluster(sandbox),
+        Kubernetes::Kubeadm(_) => manifests::kubeadm_cluster(sandbox),
+        Kubernetes::K3s(_) => manifests::real_k3s_cluster(sandbox),
+    }
+}
+
 fn is_ready(node: &Node) -> bool {
     let conditions = node
         .status
@@ -307,6 +299,6 @@ fn is_ready(node: &Node) -> bool {
         .any(|condition| condition.type_ == "Ready" && condition.status == "True")
 }
 
-fn write(path: &Path, content: &str) -> Result<(), DemoError> {
+pub(super) fn write(path: &Path, content: &str) -> Result<(), DemoError> {
     Ok(fs::write(path, content).map_err(file_error("write", path))?)
 }

@@ -8,9 +8,6 @@ use std::time::Duration;
 /// How wide a line may be where the terminal does not tell.
 const WIDTH: usize = 100;
 
-/// The spaces before everything below the title of a step.
-const INDENT: usize = 6;
-
 #[derive(Clone, Copy)]
 pub(super) enum Style {
     Plain,
@@ -72,19 +69,6 @@ impl Terminal {
         for line in output.lines() {
             self.line(Style::Dim, &format!("      {line}"));
         }
-    }
-
-    /// A long text, wrapped at the width of the terminal.
-    pub(super) fn paragraph(&mut self, text: &str) {
-        let mut line = String::new();
-        for word in text.split_whitespace() {
-            if line.len() + word.len() + INDENT >= self.width.min(WIDTH) {
-                self.output(std::mem::take(&mut line).trim_end());
-            }
-            line.push_str(word);
-            line.push(' ');
-        }
-        self.output(line.trim_end());
     }
 
     /// Draws the block, in place of the one before. Does nothing when it is the same.

@@ -148,6 +148,12 @@ impl Repository {
         Ok(self.git(&["rev-parse", "HEAD"])?.trim().to_owned())
     }
 
+    /// Deletes a file of the flake's directory.
+    pub(crate) fn remove(&self, path: &str) -> Result<(), RepositoryError> {
+        self.git(&["rm", "--quiet", &format!("{SUBDIRECTORY}/{path}")])?;
+        Ok(())
+    }
+
     fn git(&self, arguments: &[&str]) -> Result<String, CommandError> {
         let mut command = Command::new("git");
         command

@@ -14,7 +14,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    pub(super) const FILE: &str = "settings.nix";
+    pub(crate) const FILE: &str = "settings.nix";
 
     pub(crate) fn new(version: &str) -> Self {
         Self {

@@ -95,10 +95,7 @@ impl Stack {
         options: &[&str],
     ) -> Result<Self, StackError> {
         let directory = sandbox.directory();
-        for name in ["log", "user", "operator/state"] {
-            let path = directory.join(name);
-            fs::create_dir_all(&path).map_err(file_error("create", &path))?;
-        }
+        create_directories(&sandbox)?;
         let kubeconfig = directory.join("kubeconfig");
         let address = sandbox.network().management();
         let mut command = in_network(&sandbox);
@@ -118,6 +115,43 @@ impl Stack {
                 .iter()
                 .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
                 .collect(),
+            operator_kubeconfig: None,
+            sandbox,
+        })
+    }
+
+    /// Starts `nico server`, which takes the place of both processes.
+    pub(crate) fn start_server(sandbox: Sandbox) -> Result<Self, StackError> {
+        let (directory, address) = (sandbox.directory(), sandbox.network().management());
+        create_directories(&sandbox)?;
+        let mut command = on_management_host(&sandbox)?;
+        command
+            .arg(sandbox.nico())
+            .args([
+                "server",
+                "--no-login-link",
+                "--listen",
+                &format!("{address}:6443"),
+            ])
+            .env("NICO_DATA", directory.join("server"))
+            .env("NIO_ALLOW_FILE_URLS", "true")
+            .env("METRICS_PORT", METRICS_PORT.to_string())
+            .env("HEALTH_CHECK_PORT", PROBES_PORT.to_string());
+        let mut server = Daemon::start(
+            sandbox.id(),
+            &directory.join("log/operator.log"),
+            &mut command,
+        )?;
+        wait_until_ready("nico server", &mut server, || {
+            says_ready((address, PROBES_PORT).into())
+        })?;
+        let kubeconfig = directory.join("kubeconfig");
+        fs::copy(directory.join("server/admin.kubeconfig"), &kubeconfig)
+            .map_err(file_error("write", &kubeconfig))?;
+        Ok(Self {
+            operator: None,
+            apiserver: server,
+            environment: vec![],
             operator_kubeconfig: None,
             sandbox,
         })
@@ -297,6 +331,14 @@ pub(crate) fn on_management_host_of(id: &str) -> Result<Command, StateError> {
 /// A command whose further arguments run in the network of the sandbox.
 pub fn in_network(sandbox: &Sandbox) -> Command {
     in_network_of(sandbox.id())
+}
+
+fn create_directories(sandbox: &Sandbox) -> Result<(), StateError> {
+    for name in ["log", "user", "operator/state"] {
+        let path = sandbox.directory().join(name);
+        fs::create_dir_all(&path).map_err(file_error("create", &path))?;
+    }
+    Ok(())
 }
 
 fn in_network_of(id: &str) -> Command {
