@@ -14,6 +14,9 @@ pub(super) const MANIFEST: &str = "manifests/cluster.yaml";
 /// How long the status may lag behind what the demo has seen on the hosts.
 const STATUS_DELAY: Duration = Duration::from_secs(180);
 
+/// How long a command may take; several times a usual deletion.
+const TIMEOUT: Duration = Duration::from_mins(10);
+
 impl Narrator {
     /// Commits all changes, and returns the commit.
     pub(super) fn push(&mut self, stack: &Stack, message: &str) -> Result<String, DemoError> {
@@ -77,7 +80,9 @@ async fn run(stack: &Stack, arguments: &str) -> Result<Output, DemoError> {
         .kubectl()
         .with_program(stack.sandbox().nico())
         .with_environment("COLUMNS", "94");
-    Ok(nico
-        .output(&Vec::from_iter(arguments.split(' ')), "")
-        .await?)
+    let words = Vec::from_iter(arguments.split(' '));
+    match tokio::time::timeout(TIMEOUT, nico.output(&words, "")).await {
+        Ok(output) => Ok(output?),
+        Err(_) => Err(DemoError::Rollout(format!("`nico {arguments}` timed out"))),
+    }
 }
