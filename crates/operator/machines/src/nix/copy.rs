@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 use std::pin::pin;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use nico_api::names::StorePath;
 use nico_process::{Redactor, printable_line};
@@ -12,9 +12,13 @@ use super::destination::{ALIAS, Destination};
 use super::error::NixError;
 use super::local::{Nix, ProgressSender, StepProgress, acquire};
 use super::packs::{self, SizedPath};
+use super::transfer::{self, Sizes};
 use crate::metrics::configurations::BuildType;
 
 const SCRIPT: &str = include_str!("copy.sh");
+
+/// Timeout for listing store paths.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A smaller difference is sent without asking a binary cache.
 const MIN_CACHED_BYTES: u64 = 2_000_000;
@@ -27,16 +31,20 @@ const MAX_PACKED_BYTES: u64 = 128 << 20;
 struct Survey {
     /// Each path comes after those that it refers to.
     missing: Vec<SizedPath>,
+    /// The size of those paths, without the parts that an interrupted copy has left.
+    missing_bytes: Option<u64>,
     has_zstd: bool,
     /// The host names of the binary caches, whose URLs may contain credentials.
     caches: String,
 }
 
 /// The copy of one system to one host.
-struct Shipment<'a> {
+pub struct Shipment<'a> {
     nix: &'a Nix,
     system: &'a StorePath,
-    closure: Vec<SizedPath>,
+    /// One path a line.
+    closure: String,
+    survey: Survey,
     session: &'a Session,
     progress: &'a ProgressSender,
 }
@@ -50,28 +58,33 @@ impl Shipment<'_> {
         )
     }
 
-    async fn run(&self, verb: &str, paths: &[SizedPath]) -> Option<Output> {
-        let input = String::from_iter(paths.iter().map(|it| format!("{}\n", it.0)));
+    /// Runs the script for the missing paths.
+    async fn run(&self, verb: &str, timeout: Duration) -> Option<Output> {
+        let input = String::from_iter(self.survey.missing.iter().map(|it| format!("{}\n", it.0)));
         self.session
-            .run_as_root(
-                &self.command(verb),
-                input.as_bytes(),
-                self.nix.settings.copy_timeout,
-            )
+            .run_as_root(&self.command(verb), input.as_bytes(), timeout)
             .await
             .ok()
     }
 
-    async fn survey(&self) -> Survey {
-        let Some(output) = self
-            .run("survey", &self.closure)
+    async fn survey(&self) -> Option<Survey> {
+        let (command, timeout) = (self.command("survey"), self.nix.settings.copy_timeout);
+        let output = self
+            .session
+            .run_as_root(&command, self.closure.as_bytes(), timeout)
             .await
-            .filter(|it| it.success() && !self.closure.is_empty())
-        else {
-            return Survey::default();
-        };
-        let output = String::from_utf8_lossy(&output.stdout);
-        let lines = HashSet::<_>::from_iter(output.lines());
+            .ok();
+        let output = stdout(&output?).filter(|_| !self.closure.is_empty())?;
+        let listed = HashSet::<_>::from_iter(output.lines().filter_map(|it| it.split(' ').next()));
+        let missing = self
+            .nix
+            .sized(
+                self.closure
+                    .lines()
+                    .filter(|it| listed.contains(it))
+                    .collect(),
+            )
+            .await?;
         let urls = output
             .lines()
             .filter_map(|it| it.strip_prefix("caches "))
@@ -84,27 +97,33 @@ impl Shipment<'_> {
                 .split(['/', '?'])
                 .next()
         });
-        Survey {
-            missing: self
-                .closure
-                .iter()
-                .filter(|it| lines.contains(&*it.0))
-                .cloned()
-                .collect(),
-            has_zstd: lines.contains("has zstd"),
+        Some(Survey {
+            missing_bytes: Some(
+                transfer::count_missing(&Sizes::from_iter(missing.clone()), &output).1,
+            ),
+            missing,
+            has_zstd: output.lines().any(|it| it == "has zstd"),
             caches: printable_line(&Vec::from_iter(hosts).join(", ")),
-        }
+        })
+    }
+
+    /// The number of bytes that the host lacks, or `None` if that cannot be measured.
+    pub fn missing_bytes(&self) -> Option<u64> {
+        self.survey.missing_bytes
     }
 
     async fn measured<T>(&self, work: impl Future<Output = T>) -> T {
+        let sizes = Sizes::from_iter(self.survey.missing.clone());
+        let list_missing = || async { stdout(&self.run("missing", QUERY_TIMEOUT).await?) };
         tokio::select! {
             result = work => result,
-            never = self.nix.measure_copy(self.system, self.session, self.progress) => match never {},
+            never = transfer::measure(&sizes, list_missing, self.progress) => match never {},
         }
     }
 
     /// Lets the host download what its caches have. Returns a warning if they do not respond.
-    async fn substitute(&self, survey: &Survey) -> Option<String> {
+    async fn substitute(&self) -> Option<String> {
+        let (survey, timeout) = (&self.survey, self.nix.settings.copy_timeout);
         let caches = format!(
             "the host's binary caches ({})",
             if survey.caches.is_empty() {
@@ -117,10 +136,10 @@ impl Shipment<'_> {
             text: format!("asking {caches}, for at most 30 s"),
             percent: None,
         }));
-        let answer = self.run("ask", &survey.missing).await?;
+        let answer = self.run("ask", timeout).await?;
         self.progress.send_replace(None);
         if answer.success() {
-            self.measured(self.run("substitute", &survey.missing)).await;
+            self.measured(self.run("substitute", timeout)).await;
         }
         matches!(answer.status, 124 | 137).then(|| {
             format!("{caches} did not respond within 30 s; NIO_SUBSTITUTE=false skips them")
@@ -149,38 +168,26 @@ impl Shipment<'_> {
             .built(BuildType::Copy, has_arrived, started.elapsed());
         has_arrived
     }
-}
 
-impl Nix {
-    /// Copies the closure of a store path, skipping the paths that the host already has, and
-    /// protects it from the host's garbage collector until the next system is copied or built. Returns a warning.
+    /// Copies the paths that the host lacks. Returns a warning.
     ///
     /// `nix copy` takes over whatever fails, and reports the error. Only then is `destination` awaited.
     ///
     /// # Errors
     /// [`NixError::Copy`], [`NixError::Session`].
     pub async fn copy<E: From<NixError>>(
-        &self,
-        system: &StorePath,
+        mut self,
         destination: impl Future<Output = Result<Destination, E>>,
-        session: &Session,
         redactor: &Redactor,
-        progress: &ProgressSender,
     ) -> Result<Option<String>, E> {
-        let copy = Shipment {
-            nix: self,
-            system,
-            closure: self.closure(system).await.unwrap_or_default(),
-            session,
-            progress,
-        };
-        let (mut survey, mut warning) = (copy.survey().await, None);
-        if self.settings.substitute_on_destination
-            && survey.missing.iter().map(|it| it.1).sum::<u64>() >= MIN_CACHED_BYTES
+        let mut warning = None;
+        if self.nix.settings.substitute_on_destination
+            && self.survey.missing.iter().map(|it| it.1).sum::<u64>() >= MIN_CACHED_BYTES
         {
-            warning = copy.substitute(&survey).await;
-            survey = copy.survey().await;
+            warning = self.substitute().await;
+            self.survey = self.survey().await.unwrap_or_default();
         }
+        let (nix, system, survey) = (self.nix, self.system, &self.survey);
         let (mut destination, mut prepared) = (pin!(destination), None);
         let mut rest = if survey.has_zstd {
             &survey.missing[..]
@@ -194,7 +201,7 @@ impl Nix {
                     .unwrap_or(rest.len()),
             );
             let path = match (
-                survey.has_zstd && copy.send(small).await,
+                survey.has_zstd && self.send(small).await,
                 others.split_first(),
             ) {
                 (true, None) => return Ok(warning),
@@ -208,13 +215,65 @@ impl Nix {
                 Some(it) => it,
                 empty => empty.insert(destination.as_mut().await?),
             };
-            let _permit = acquire(&self.copies).await;
-            copy.measured(self.copy_as(path, &[], destination, session, redactor))
+            let _permit = acquire(&nix.copies).await;
+            self.measured(nix.copy_as(path, &[], destination, self.session, redactor))
                 .await?;
             if path == system.as_str() {
                 return Ok(warning);
             }
         }
+    }
+}
+
+fn stdout(output: &Output) -> Option<String> {
+    output
+        .success()
+        .then(|| String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+impl Nix {
+    /// Finds out what a host lacks of a system, and protects the system from the host's garbage collector until the next one is
+    /// copied or built.
+    pub async fn shipment<'a>(
+        &'a self,
+        system: &'a StorePath,
+        session: &'a Session,
+        progress: &'a ProgressSender,
+    ) -> Shipment<'a> {
+        let closure = self
+            .query("--requisites", &[system.as_str()])
+            .await
+            .unwrap_or_default();
+        let mut shipment = Shipment {
+            nix: self,
+            system,
+            closure,
+            survey: Survey::default(),
+            session,
+            progress,
+        };
+        shipment.survey = shipment.survey().await.unwrap_or_default();
+        shipment
+    }
+
+    async fn sized(&self, paths: Vec<&str>) -> Option<Vec<SizedPath>> {
+        let sizes = self.query("--size", &paths).await?;
+        let mut sizes = sizes.lines();
+        paths
+            .into_iter()
+            .map(|path| Some((path.to_owned(), sizes.next()?.parse().ok()?)))
+            .collect()
+    }
+
+    async fn query(&self, option: &str, paths: &[&str]) -> Option<String> {
+        let mut command = self.command("nix-store");
+        command.args(["--query", option]).args(paths);
+        String::from_utf8(
+            nico_process::run(command, QUERY_TIMEOUT, &Redactor::default())
+                .await
+                .ok()?,
+        )
+        .ok()
     }
 
     /// Copies a derivation and its build inputs, but not its outputs.

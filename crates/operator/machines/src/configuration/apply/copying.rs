@@ -13,6 +13,7 @@ use super::super::desired::attempts_prefix;
 use super::super::workspace::Workspace;
 use super::activating::check_record;
 use super::building::Built;
+use super::space::check_store_space;
 use super::{Run, StepError};
 use crate::nix::Destination;
 use crate::nix::host::{self, HostState, Record, RecordState};
@@ -149,12 +150,16 @@ impl Run<'_> {
             self.check_bootable(session, built, state).await?;
         }
         if !built.is_on_host {
-            self.check_store_space(session, system).await?;
+            let shipment = self
+                .reconciler
+                .nix
+                .shipment(system, session, &self.progress_sender)
+                .await;
+            if let Some(missing) = shipment.missing_bytes() {
+                check_store_space(session, missing).await?;
+            }
             let destination = Box::pin(self.destination(session, workspace));
-            let (nix, progress) = (&self.reconciler.nix, &self.progress_sender);
-            if let Some(note) =
-                Box::pin(nix.copy(system, destination, session, &self.redactor, progress)).await?
-            {
+            if let Some(note) = Box::pin(shipment.copy(destination, &self.redactor)).await? {
                 let event = Event {
                     kind: EventKind::Warning,
                     reason: "BinaryCacheUnreachable",

@@ -16,9 +16,6 @@ use super::super::full_disk::{self, Awaited, BOOT_DIRECTORIES, HOST_DIRECTORIES,
 use super::{Run, StepError};
 use crate::nix::host::space::{self, Space};
 
-/// The closure is not measured if the host's store has this many free bytes.
-const AMPLE_SPACE: u64 = 32 << 30;
-
 /// Time after which an attempt is repeated in any case, because a measurement cannot show every
 /// remedy, such as a higher quota.
 const MAX_WAIT: SignedDuration = SignedDuration::from_hours(24);
@@ -95,22 +92,6 @@ impl Run<'_> {
         space.ok()
     }
 
-    /// Checks that the missing part of the system's closure fits into the host's store.
-    pub(super) async fn check_store_space(
-        &self,
-        session: &Session,
-        system: &StorePath,
-    ) -> Result<(), StepError> {
-        let space = space::measure(session, &[STORE]).await?;
-        let store = space.file_systems.get(STORE);
-        if store.is_some_and(|store| store.free < AMPLE_SPACE)
-            && let Some(missing) = self.reconciler.nix.missing_bytes(system, session).await
-        {
-            full_disk::check_store(&space, missing)?;
-        }
-        Ok(())
-    }
-
     /// Checks that the system's kernel and initrd fit on the boot partition. Unless the system is
     /// only staged, also removes the obsolete kernels that are in the way.
     pub(super) async fn ensure_boot_space(
@@ -135,4 +116,15 @@ impl Run<'_> {
         }
         Ok(())
     }
+}
+
+/// Checks that the missing part of a closure fits into the host's store.
+pub(super) async fn check_store_space(
+    session: &Session,
+    missing_bytes: u64,
+) -> Result<(), StepError> {
+    Ok(full_disk::check_store(
+        &space::measure(session, &[STORE]).await?,
+        missing_bytes,
+    )?)
 }
