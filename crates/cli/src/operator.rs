@@ -163,7 +163,7 @@ impl Operator {
             .resuming();
         while let Some(leadership) = candidate.clone().lead(shutdown).await {
             let fence = leadership.fence();
-            let client = fence.guard(client);
+            let client = nico_runtime::bursts::queued(&fence.guard(client));
             let term = Context {
                 events: Events::new(client.clone(), REPORTER),
                 client,

@@ -2,6 +2,7 @@
 //!
 //! - [`context`]: the client, Event publisher and shutdown token that each controller receives
 //! - [`category`], [`backoff`]: severity of an error, and the delay before the next attempt
+//! - [`bursts`]: limiting the concurrent requests of a client
 //! - [`causes`]: formatting an error with its chain of causes
 //! - [`events`], [`status`]: writing Events and statuses
 //! - [`files`]: atomic writes of private files
@@ -20,6 +21,7 @@
 //! - [`telemetry`]: format and level of the log
 
 pub mod backoff;
+pub mod bursts;
 pub mod category;
 pub mod causes;
 pub mod context;

@@ -125,7 +125,7 @@ pub(super) async fn apply(
     if run.is_disk_still_full().await {
         return Err(ApplyError::AwaitingSpace);
     }
-    let _watch = run.cancel_when_outdated();
+    let _watch = (!attempt.only_records()).then(|| run.cancel_when_outdated());
     // Without optimization, each caller has several copies of an unboxed future on the stack.
     match Box::pin(run.steps()).await {
         Ok(()) => Ok(()),
