@@ -71,10 +71,9 @@ async fn kubeadm_moves_a_stateful_pod_off_a_frozen_worker_only_once_that_is_off(
             Ok((state == "w-02,Running").then_some(()))
         })
         .await?;
-        cluster.say(&format!(
-            "the Pod runs again\n{}",
-            cluster.lab.nico(&["status", "home"]).await?
-        ));
+        let status = cluster.lab.nico(&["status", "home"]).await?;
+        cluster.say(&format!("the Pod runs again\n{status}"));
+        ensure!(!status.contains("Switch it on"), "{status}");
         bmc.wait_for_power(cluster, "w-01", true).await?;
         node_has(cluster, "out-of-service", false).await?;
         ensure!(

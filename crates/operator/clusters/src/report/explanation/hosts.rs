@@ -7,7 +7,7 @@ use nico_api::nixos_configuration::Reboot;
 use nico_api::reason::{BlockerClass, ClusterReason, MachineReason};
 
 use super::grouping::{Group, group};
-use super::{Subject, listed};
+use super::{Subject, listed, remediation};
 use crate::report::cause::Cause;
 use crate::report::lane::{Lane, Stage};
 use crate::report::machine_state::{MachineState, unreachable};
@@ -127,6 +127,9 @@ fn notice(subject: &Subject<'_>, group: Group<'_, Fault<'_>>) -> Notice {
             .and_then(unreachable)
             .map(|it| it.last_transition_time.clone()),
         next_step: match fault {
+            Fault::Off if remediation::step(subject, &first.machine.name).is_some() => {
+                remediation::advice(subject, &first.machine.name)
+            }
             Fault::Off => format!("Switch it on with {}.", power("on")),
             Fault::Unreachable("Unreachable" | "TimedOut") => {
                 match machine.map(nico_api::Machine::power_state) {

@@ -3,7 +3,7 @@
 use nico_api::explanation::{Level, Notice};
 use nico_api::kubernetes_cluster::Change;
 use nico_api::machine::PowerState;
-use nico_api::remediation::Record;
+use nico_api::remediation::{Record, Step};
 
 use super::{Subject, listed};
 
@@ -39,26 +39,38 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
             ..Notice::default()
         });
     }
-    let members = report
-        .members()
-        .filter(|_| subject.cluster.spec.remediation.is_some())
-        .map(|it| &it.name);
-    for name in members.filter(|name| stopped.iter().all(|it| it.machine.as_ref() != Some(name))) {
-        let step = subject
-            .snapshot
-            .machines
-            .get(&report.namespace, name)
-            .and_then(|it| Record::of(it).step());
-        notices.extend(step.map(|step| Notice {
+    for name in report.members().map(|it| &it.name) {
+        notices.extend(step(subject, name).map(|step| Notice {
             reason: "Remediating".to_owned(),
             what: format!("NICO is {}", step.describe(name)),
             machines: vec![name.clone()],
-            next_step: format!(
-                "Wait, or stop that with {}.",
-                subject.command("machines maintenance", name)
-            ),
+            next_step: advice(subject, name),
             ..Notice::default()
         }));
     }
     notices
+}
+
+/// The step with which NICO is repairing a machine, unless the repair has stopped.
+pub(super) fn step(subject: &Subject<'_>, name: &str) -> Option<Step> {
+    let mut blockers = subject.report.blockers.iter();
+    if subject.cluster.spec.remediation.is_none()
+        || blockers.any(|it| it.change == Change::Remediate && it.machine.as_deref() == Some(name))
+    {
+        return None;
+    }
+    Record::of(
+        subject
+            .snapshot
+            .machines
+            .get(&subject.report.namespace, name)?,
+    )
+    .step()
+}
+
+pub(super) fn advice(subject: &Subject<'_>, name: &str) -> String {
+    format!(
+        "Wait for the repair, or stop it with {}.",
+        subject.command("machines maintenance", name)
+    )
 }

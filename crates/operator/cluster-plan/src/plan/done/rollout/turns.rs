@@ -7,6 +7,7 @@ use super::{Move, Planner, phases};
 use crate::plan::desired::reboots;
 use crate::plan::known::facts::Repair::ApiServerWorks;
 use crate::plan::known::readiness::ConfigurationState;
+use crate::plan::permitted::harmless;
 use crate::role::Role;
 
 use crate::plan::permitted::blocker::{Blocked, Blocker};
@@ -203,7 +204,11 @@ pub(super) fn remarks(cluster: &ClusterState<'_>, order: &Order) -> Vec<String> 
     if !is_updating {
         return vec![];
     }
+    let is_disrupted = |it: &RolloutNode<'_>| {
+        it.stage.is_part_of_rollout() && !harmless::is_harmless(cluster.input.strategy, it.machine)
+    };
     let outage = match control_planes().count() {
+        _ if !control_planes().any(is_disrupted) => None,
         1 => Some("the Kubernetes API is down while the only control plane node is updated"),
         2 => Some("with two control plane nodes, etcd has no quorum while one of them is updated"),
         _ => None,

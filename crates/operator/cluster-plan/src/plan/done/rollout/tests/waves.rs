@@ -105,3 +105,17 @@ fn a_commit_that_changes_nothing_is_recorded_everywhere_at_once() {
         22
     );
 }
+
+#[test]
+fn only_a_disruptive_change_announces_an_outage_of_the_api() {
+    for (differences, expected) in [("/etc/motd", false), ("k3s.service", true)] {
+        let mut case = case(&["cp-01 staged ready"], Some(differences));
+        case.members.retain(|it| it.machine.as_str() == "cp-01");
+        let remarks = case.step().remarks;
+        assert_eq!(
+            remarks.iter().any(|it| it.contains("API is down")),
+            expected,
+            "{remarks:?}"
+        );
+    }
+}
