@@ -21,6 +21,10 @@ const FLOOR: &str = r#"for host in $HOSTS; do (
 const BUILD: &str = r#"chmod 600 ssh_key; mkdir -p built
     for host in $HOSTS; do nix build --max-jobs auto --out-link "built/$host" "$FLAKE#systems.$host"; done"#;
 
+/// The stores of the hosts are in memory, which has no room for the closures of all runs.
+const COLLECT_GARBAGE: &str = "ln -sfn /run/booted-system /nix/var/nix/gcroots/booted-system
+    nix-env -p /nix/var/nix/profiles/system --delete-generations old && nix-store --gc";
+
 pub async fn measure(lab: &Lab, arguments: &Arguments) -> Result<Table> {
     let (sandbox, mut tools) = (
         lab.stack.sandbox(),
@@ -122,6 +126,7 @@ async fn deploy(lab: &Lab, script: Option<&str>, release: &str, motd: &str) -> R
             "{} does not run {motd}",
             host.name()
         );
+        host.run(COLLECT_GARBAGE)?;
     }
     Ok(figures)
 }

@@ -3,6 +3,7 @@
 use std::time::Instant;
 
 use anyhow::{Context, Result};
+use kube::api::{Api, ListParams};
 use nico_api::KubernetesCluster;
 use nico_api::labels::RECONCILE_AT;
 use nico_bench::process::highest_memory;
@@ -30,12 +31,18 @@ pub async fn measure(lab: &Lab, arguments: &Arguments) -> Result<Table> {
             repository.write(file, &run.to_string())?;
             runs.push(roll_out(lab).await?);
         }
-        let [seconds, read] = medians(&runs);
+        let [seconds, read, writes] = medians(&runs);
         table.add(format!("{file}: time"), seconds, "s", Against::Nothing);
         table.add(
             format!("{file}: read from the API"),
             read,
             "MB",
+            Against::Nothing,
+        );
+        table.add(
+            format!("{file}: for each node"),
+            writes / f64::from(arguments.hosts),
+            "writes",
             Against::Nothing,
         );
     }
@@ -53,8 +60,8 @@ pub async fn measure(lab: &Lab, arguments: &Arguments) -> Result<Table> {
     Ok(table)
 }
 
-/// Commits, and returns the seconds and the megabytes until every node has the commit.
-async fn roll_out(lab: &Lab) -> Result<[f64; 2]> {
+/// Commits, and returns the seconds, the megabytes and the writes until every node has the commit.
+async fn roll_out(lab: &Lab) -> Result<[f64; 3]> {
     let (repository, names) = (
         lab.stack.sandbox().repository(),
         Vec::from_iter(lab.hosts.keys()),
@@ -68,6 +75,7 @@ async fn roll_out(lab: &Lab) -> Result<[f64; 2]> {
         "controlPlane": {"machines": control_plane}, "dataPlane": {"machines": workers},
         "rollout": {"reboot": "IfNeeded", "harmlessChanges": {}},
     }});
+    let written = writes(lab).await?;
     let (started, [_, read]) = (Instant::now(), lab.api.megabytes().await);
     lab.apply::<KubernetesCluster>("home", cluster).await?;
     lab.wait_for("home", |it: &KubernetesCluster| {
@@ -77,5 +85,18 @@ async fn roll_out(lab: &Lab) -> Result<[f64; 2]> {
     Ok([
         started.elapsed().as_secs_f64(),
         lab.api.megabytes().await[1] - read,
+        writes(lab).await? - written,
     ])
+}
+
+/// Counts all writes to the API, including Events and Leases. Each increases its revision by one.
+async fn writes(lab: &Lab) -> Result<f64> {
+    let list = Api::<KubernetesCluster>::all(lab.client.clone())
+        .list_metadata(&ListParams::default())
+        .await?;
+    Ok(list
+        .metadata
+        .resource_version
+        .context("the list has no version")?
+        .parse()?)
 }
