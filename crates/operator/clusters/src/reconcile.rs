@@ -92,6 +92,7 @@ impl Reconciler {
     /// first, and the plan is recomputed. If the plan changes a control plane node and is based on
     /// inspections that were cached before `started`, the hosts are inspected again and the plan is
     /// recomputed. For any other plan, such as a decision to wait, cached inspections are sufficient.
+    /// Only the first plan uses the watches of the workload cluster.
     async fn plan(
         &self,
         namespace: &str,
@@ -99,12 +100,23 @@ impl Reconciler {
         mut started: Instant,
     ) -> Result<Option<(Observed, Plan, Timestamp)>, ObserveError> {
         let mut baselines = BTreeMap::new();
+        let mut new_kubeconfig = None;
+        let mut planned: Option<String> = None;
         loop {
+            if let Some(uid) = &planned {
+                self.observer.workloads.expire(uid).await;
+            }
             let now = Timestamp::now();
             let Some(mut observed) = self.observer.observe(namespace, name, now).await? else {
                 return Ok(None);
             };
+            planned = Some(observed.uid().to_owned());
             observed.examinations.extend(baselines.clone());
+            // The periodic comparison is no longer due when the plan is recomputed.
+            if let KubeconfigState::Published(published) = &mut observed.kubeconfig {
+                new_kubeconfig = published.found.take().or(new_kubeconfig);
+                published.found.clone_from(&new_kubeconfig);
+            }
             let plan = plan::plan(&observed, &self.intervals, now);
             let unseen = plan
                 .to_examine
@@ -123,9 +135,10 @@ impl Reconciler {
             }
             let is_stale = plan.changes_control_plane(&observed)
                 && self.observer.inspections.expire(observed.uid(), started);
-            if !is_stale
-                && (plan.actions.is_empty() || self.observer.confirm(&observed.cluster).await?)
-            {
+            let before = observed.cluster.status.clone().unwrap_or_default();
+            let only_waits =
+                plan.actions.is_empty() && transitions::between(&before, &plan.status).is_empty();
+            if !is_stale && (only_waits || self.observer.confirm(&observed.cluster).await?) {
                 return Ok(Some((observed, plan, now)));
             }
         }

@@ -2,6 +2,7 @@
 //!
 //! - [`view`]: reads Nodes and Leases; [`drains`]: the Pods and volumes of drained Nodes; [`etcd`]: infers the etcd members
 //! - [`evicted`]: follows the workloads that a drain moves; [`volumes`]: the volumes that exist on only one Node
+//! - [`watched`]: keeps Nodes and Leases current between queries
 //! - [`k0s`]: the objects that k0s keeps for its controllers
 //! - [`contact`]: tracks how long a cluster has been reachable or unreachable
 
@@ -11,6 +12,7 @@ mod evicted;
 pub(crate) mod k0s;
 mod view;
 mod volumes;
+mod watched;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -30,6 +32,7 @@ pub use nico_cluster_plan::contact;
 
 use contact::Contact;
 use evicted::Evicted;
+use view::Watches;
 
 /// Timeout for a query of a workload cluster.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -75,6 +78,7 @@ pub struct Workloads {
 struct CachedCluster {
     /// The `resourceVersion` of the kubeconfig's Secret, and the client created from it.
     client: Option<(String, Client)>,
+    watches: Watches,
     contact: Option<Contact>,
     last_nodes: Option<Vec<Node>>,
     kubeconfig: Option<KubeconfigCheck>,
@@ -139,6 +143,11 @@ impl Workloads {
         }
     }
 
+    /// Makes the next query of the cluster with `uid` read everything from its API. Returns whether the last one used a cache.
+    pub(crate) async fn expire(&self, uid: &str) -> bool {
+        std::mem::take(&mut self.cached(uid).lock().await.watches).were_used()
+    }
+
     /// Returns the client for the cluster with `uid`, if the cluster has been queried.
     pub async fn client(&self, uid: &str) -> Option<Client> {
         let cached = self.cached(uid);
@@ -185,13 +194,16 @@ impl CachedCluster {
     async fn query(&mut self, query: &Query<'_>, now: Timestamp) -> Result<View, QueryError> {
         let client = self.connect(query.version, query.kubeconfig).await?;
         let read = async {
-            let mut view = view::read(&client, query).await?;
+            // A query that fails or times out drops the watches.
+            let mut watches = std::mem::take(&mut self.watches);
+            let mut view = view::read(&client, query, &mut watches).await?;
             match query.detail {
                 Detail::Rollout => {
                     view.starting = self.evicted.read(&client, &view.nodes, now).await?;
                 }
                 Detail::Nodes => self.evicted = Evicted::default(),
             }
+            self.watches = watches;
             Ok(view)
         };
         tokio::time::timeout(QUERY_TIMEOUT, read)
@@ -212,6 +224,7 @@ impl CachedCluster {
         {
             return Ok(client.clone());
         }
+        self.watches = Watches::default();
         let client = kubeconfig::connect(text)
             .await
             .map_err(|error| QueryError {

@@ -105,6 +105,14 @@ impl Observer {
     /// Returns whether a plan from the last snapshot may be executed. Either way, the next snapshot comes from the API.
     pub(crate) async fn confirm(&self, cluster: &KubernetesCluster) -> Result<bool, ObserveError> {
         let last = self.last_reads.lock().remove(&cluster.uid());
+        // Leases change too often for a comparison to succeed.
+        if self
+            .workloads
+            .expire(&cluster.uid().unwrap_or_default())
+            .await
+        {
+            return Ok(false);
+        }
         Ok(match last {
             Some((cached, false)) => self.read_members(cluster).await?.versions() == cached,
             _ => true,

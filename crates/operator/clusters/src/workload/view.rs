@@ -14,12 +14,35 @@ use nico_distribution::Distribution;
 
 use crate::observed::{Drain, Node, View};
 
+use super::watched::Watched;
 use super::{Detail, Query, drains, etcd, k0s, volumes};
 
+/// The watch caches of the kinds that have an object for each node.
+#[derive(Default)]
+pub(super) struct Watches {
+    nodes: Watched<KubernetesNode>,
+    leases: Watched<Lease>,
+}
+
+impl Watches {
+    /// Whether they served a part of the last view.
+    pub(super) fn were_used(&self) -> bool {
+        self.nodes.was_cached || self.leases.was_cached
+    }
+}
+
 /// Reads the state that `query` requests.
-pub(super) async fn read(client: &Client, query: &Query<'_>) -> Result<View, kube::Error> {
+pub(super) async fn read(
+    client: &Client,
+    query: &Query<'_>,
+    watches: &mut Watches,
+) -> Result<View, kube::Error> {
     let nodes: Api<KubernetesNode> = Api::all(client.clone());
-    let list = nodes.list(&ListParams::default()).await?.items;
+    let list = watches.nodes.read(&nodes).await?;
+    if watches.nodes.was_cached {
+        // An open watch survives both the loss of etcd's quorum and the expiry of its credentials.
+        nodes.list_metadata(&ListParams::default().limit(1)).await?;
+    }
     let mut view = View {
         nodes: list.iter().map(summary).collect(),
         ..View::default()
@@ -35,7 +58,7 @@ pub(super) async fn read(client: &Client, query: &Query<'_>) -> Result<View, kub
         view.not_ready = not_ready(client).await?;
         view.etcd = etcd::read(client, &list).await?;
         view.promoted_at = etcd::promoted_at(&list);
-        let leases = leases(client).await?;
+        let leases = leases(client, &mut watches.leases).await?;
         for node in &mut view.nodes {
             node.lease = leases.get(&node.name).copied();
         }
@@ -53,9 +76,12 @@ pub(super) async fn read(client: &Client, query: &Query<'_>) -> Result<View, kub
 }
 
 /// Returns the `renewTime` of each kubelet's Lease, by Node name.
-async fn leases(client: &Client) -> Result<BTreeMap<String, Timestamp>, kube::Error> {
+async fn leases(
+    client: &Client,
+    watched: &mut Watched<Lease>,
+) -> Result<BTreeMap<String, Timestamp>, kube::Error> {
     let leases: Api<Lease> = Api::namespaced(client.clone(), "kube-node-lease");
-    let leases = leases.list(&ListParams::default()).await?.into_iter();
+    let leases = watched.read(&leases).await?.into_iter();
     let renewal = |lease: Lease| Some((lease.name_any(), lease.spec?.renew_time?.0));
     Ok(leases.filter_map(renewal).collect())
 }

@@ -28,4 +28,5 @@ mod secrets;
 mod selectors;
 mod sizes;
 mod versions;
+mod watches;
 mod writes;
