@@ -1,7 +1,7 @@
 //! Writes a cluster's NixosConfigurations.
 
 use kube::ResourceExt;
-use kube::api::Patch;
+use kube::api::{Patch, PostParams};
 use nico_api::{NixosConfiguration, labels};
 use nico_runtime::status;
 use serde_json::json;
@@ -46,6 +46,18 @@ impl Executor<'_> {
             .get_metadata_opt(&name)
             .await
             .map_err(failed_to(format!("read NixosConfiguration {name}")))?;
+        if existing.is_none() {
+            // While the CRD is being deleted, Kubernetes 1.34 refuses to create an object, but not to apply one. The deletion
+            // would never end.
+            let dry_run = PostParams {
+                dry_run: true,
+                ..PostParams::default()
+            };
+            self.api()
+                .create(&dry_run, configuration)
+                .await
+                .map_err(failed_to(format!("create NixosConfiguration {name}")))?;
+        }
         if existing.is_some_and(|existing| !is_owned_by(&existing.metadata, self.cluster)) {
             return Err(ExecuteError::NameTaken { name });
         }
