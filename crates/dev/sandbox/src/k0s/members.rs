@@ -245,10 +245,12 @@ where
 fn api_servers(members: &[Member]) -> String {
     let voters = members.iter().filter(|it| !it.is_learner);
     let peers = voters.flat_map(|it| &it.peer_urls);
-    let servers: Vec<String> = peers
+    let mut servers: Vec<String> = peers
         .filter_map(|url| url.strip_prefix("https://")?.parse::<SocketAddr>().ok())
         .map(|peer| SocketAddr::new(peer.ip(), API_PORT).to_string())
         .collect();
+    // etcd orders its members by ID, which changes when one joins again.
+    servers.sort();
     servers.join(" ")
 }
 
