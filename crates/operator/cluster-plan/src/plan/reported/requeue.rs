@@ -37,7 +37,7 @@ impl Default for Intervals {
     }
 }
 
-/// The requeue interval. The workload cluster is not watched, so new Nodes and the kubeconfig are found
+/// The requeue interval. The workload cluster triggers no reconcile, so new Nodes and the kubeconfig are found
 /// only by polling. Polling is fast for the first three minutes in which the cluster is not ready.
 pub(crate) fn requeue_after(
     observed: &Observed,
