@@ -238,8 +238,8 @@ async fn a_closed_window_and_gate(laptop: &Laptop, browser: &Browser) -> Result<
     let hour = |hours| (Timestamp::now() + SignedDuration::from_hours(hours)).strftime("%H:00");
     let (start, end) = (hour(6), hour(7));
     let waits = format!(
-        "minHealthyTime: 8s,
-    maintenance: {{timeZone: UTC, windows: [{{start: '{start}', end: '{end}'}}]}},
+        "minHealthyTime: 8s
+    maintenance: {{timeZone: UTC, windows: [{{start: '{start}', end: '{end}'}}]}}
     gates: [{{name: storage, objects: {{apiVersion: v1, kind: Node, expression: has(metadata.labels.synced)}}}}]"
     );
     let manifest = laptop.path("clusters/manifests/cluster.yaml");
@@ -260,7 +260,7 @@ async fn a_closed_window_and_gate(laptop: &Laptop, browser: &Browser) -> Result<
 async fn a_failed_unit(laptop: &Laptop, browser: &Browser) -> Result<()> {
     shell(
         laptop,
-        "sed -i 's/minHealthyTime: 8s/minHealthyTime: 0s, maxUnavailableWorkers: 2/' clusters/manifests/cluster.yaml",
+        "sed -i 's/minHealthyTime: 8s/minHealthyTime: 0s\\n    maxUnavailableWorkers: 2/' clusters/manifests/cluster.yaml",
     )?;
     push(
         laptop,
