@@ -1052,7 +1052,7 @@ spec:
                     properties:
                       certificatesExpiryDays:
                         description: Former name of `rollout.certificateRenewalDays`.
-                        format: uint16
+                        format: int32
                         maximum: 89.0
                         minimum: 0.0
                         type: integer
@@ -1063,7 +1063,7 @@ spec:
                     description: |-
                       Number of days before its certificates expire at which a node is restarted to renew them, but
                       not before the last third of their lifetime. Defaults to 30. The value 0 turns renewal off.
-                    format: uint16
+                    format: int32
                     maximum: 89.0
                     minimum: 0.0
                     nullable: true
@@ -2109,7 +2109,7 @@ spec:
                       retries:
                         default: 0
                         description: Number of times that the restart was continued after a failure.
-                        format: uint32
+                        format: int64
                         minimum: 0.0
                         type: integer
                       uid:
@@ -2123,7 +2123,7 @@ spec:
                     type: object
                   total:
                     description: Number of nodes that the cluster had when the restart began.
-                    format: uint32
+                    format: int64
                     minimum: 0.0
                     type: integer
                 required:

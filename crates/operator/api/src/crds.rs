@@ -70,6 +70,20 @@ mod tests {
         assert_eq!(found, Vec::<String>::new());
     }
 
+    /// Kubernetes warns about any other format, such as `uint32`, whenever the CRD is applied.
+    #[test]
+    fn kubernetes_knows_every_format() {
+        for (file, crd) in all().into_iter().chain(server_only()) {
+            for rest in schema(&crd).to_string().split(r#""format":""#).skip(1) {
+                let (format, _) = rest.split_once('"').unwrap();
+                assert!(
+                    ["date-time", "int32", "int64"].contains(&format),
+                    "{file}: {format}"
+                );
+            }
+        }
+    }
+
     #[test]
     fn every_kind_has_its_short_names_and_a_status() {
         let short_names: Vec<_> = all()

@@ -17,6 +17,7 @@ pub struct RestartRequest {
     pub reboot: bool,
     /// Number of times that the restart was continued after a failure.
     #[serde(default)]
+    #[schemars(extend("format" = "int64"))]
     pub retries: u32,
 }
 
@@ -27,6 +28,7 @@ pub struct RestartStatus {
     /// The request that this status describes.
     pub request: RestartRequest,
     /// Number of nodes that the cluster had when the restart began.
+    #[schemars(extend("format" = "int64"))]
     pub total: u32,
     /// Machines whose restart is not complete.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -62,7 +64,7 @@ pub struct CertificateStatus {
 #[serde(rename_all = "camelCase")]
 pub struct Before {
     /// Former name of `rollout.certificateRenewalDays`.
-    #[schemars(range(min = 0, max = 89))]
+    #[schemars(range(min = 0, max = 89), extend("format" = "int32"))]
     pub certificates_expiry_days: u16,
 }
 

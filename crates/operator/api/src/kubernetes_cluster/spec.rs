@@ -366,7 +366,7 @@ pub struct RolloutStrategy {
     /// not before the last third of their lifetime. Defaults to 30. The value 0 turns renewal off.
     // Earlier, a restart of k3s and RKE2 would renew nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 0, max = 89))]
+    #[schemars(range(min = 0, max = 89), extend("format" = "int32"))]
     pub certificate_renewal_days: Option<u16>,
     /// Former place of `certificateRenewalDays`. It applies if that is not set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
