@@ -360,6 +360,13 @@ async fn a_management_cluster_gets_a_token_and_no_sync(laptop: &Laptop) -> Resul
     ] {
         ensure!(printed.contains(words), "{printed}");
     }
+    for (host, advice) in [
+        ("cp", "use its address, 10.0.0.11"),
+        ("unknown", "use an IP address"),
+    ] {
+        let refused = run(&format!("! {init} --add {host}"))?;
+        ensure!(refused.contains(advice), "{refused}");
+    }
     let printed = run(&format!("NICO_GIT_TOKEN={TOKEN} {init}"))?;
     ensure!(
         !printed.contains("TO DO") && printed.contains("commit --all"),

@@ -74,7 +74,20 @@ impl Fleet {
         if let Some(same) = known.iter().find(has_same_address) {
             return Ok(same.clone());
         }
-        let session = self.log_in(&machine, destination, ssh_arguments).await?;
+        let session = match self.log_in(&machine, destination, ssh_arguments).await {
+            Err(Error::Connect(ConnectError::DnsFailure { host, source })) => {
+                let namesake = known.iter().find(|it| it.name_any() == host);
+                return Err(Error::Refused(match namesake.and_then(Machine::address) {
+                    Some(address) => format!(
+                        "cannot resolve the host name {host}; for the Machine of that name, use its address, {address}"
+                    ),
+                    None => format!(
+                        "cannot resolve the host name {host}: {source}; check DNS, or use an IP address"
+                    ),
+                }));
+            }
+            session => session?,
+        };
         let host_key = session.host_key().clone();
         let output = session.run("sh -s", IDENTIFY, SCRIPT_TIMEOUT).await?;
         session.close().await;
