@@ -262,6 +262,10 @@ async fn a_cluster_formed_by_hand_is_adopted_and_released_without_a_restart() ->
         repository.commit("Remove the private input")?;
         add_unreachable_submodule(lab)?;
 
+        let plan = nico(lab, &format!("{adopt} --workers w-01 --dry-run"), true)?;
+        ensure!(plan.contains("Nothing is activated"), "{plan}");
+        ensure!(lab.clusters().get_opt("home").await?.is_none());
+
         let plan = nico(lab, &format!("{adopt} --workers w-01 --yes"), true)?;
         for words in [
             "recurseSubmodules: false",
