@@ -20,6 +20,7 @@ use kube::config::{AuthInfo, KubeConfigOptions, Kubeconfig};
 use kube::{Api, Client, Config};
 use nico_api::{GitSyncSpec, NixosConfiguration};
 use nico_bench::ending::until_signal;
+use nico_bench::git;
 use nico_bench::percentile::percentile;
 use nico_bench::spawn::{self, PATIENCE};
 use nico_bench::table::{Against, Table};
@@ -95,8 +96,8 @@ async fn measure(arguments: &Arguments) -> Result<()> {
         .await?;
     let git_server = GitServer::start(root, None).await?;
     let (repository, url) = (root.join("clusters"), git_server.url("clusters"));
-    fs::create_dir_all(repository.join("manifests"))?;
-    git(&repository, &["init", "--quiet", "--initial-branch=main"]).await?;
+
+    git::init(&repository).await?;
     let _hosts = write_manifests(&repository, &url, arguments.machines).await?;
     let mut commit = push(&repository, 0).await?;
     let mut spec = GitSyncSpec::new(url);
@@ -208,26 +209,7 @@ async fn push(repository: &Path, number: u32) -> Result<String> {
     let flake =
         format!("{{ outputs = _: {{ nixosConfigurations = throw \"commit {number}\"; }}; }}\n");
     fs::write(repository.join("flake.nix"), flake)?;
-    git(repository, &["add", "--all"]).await?;
-    git(
-        repository,
-        &["commit", "--quiet", "--message", "Change the flake"],
-    )
-    .await?;
-    git(repository, &["rev-parse", "HEAD"]).await
-}
-
-async fn git(repository: &Path, arguments: &[&str]) -> Result<String> {
-    let mut git = Command::new("git");
-    git.args([
-        "-c",
-        "user.name=Benchmark",
-        "-c",
-        "user.email=benchmark@example.org",
-    ]);
-    let output = git.args(arguments).current_dir(repository).output().await?;
-    ensure!(output.status.success(), "git {arguments:?}: {output:?}");
-    Ok(String::from_utf8(output.stdout)?.trim().to_owned())
+    git::commit(repository).await
 }
 
 async fn evaluated(client: &Client, commit: &str) -> Result<()> {

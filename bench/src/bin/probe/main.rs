@@ -7,6 +7,7 @@
 mod hosts;
 mod operator;
 mod server;
+mod web_ui;
 mod world;
 
 use std::path::PathBuf;

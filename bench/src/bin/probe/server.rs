@@ -1,15 +1,18 @@
 //! Memory of `nico server` after a day's worth of probes, run at speed.
+//!
+//! The Machines come from a Git sync, and a browser tab follows the overview.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use clap::Args;
 use nico_bench::api_server::ApiServer;
 use nico_bench::table::{Against, Table};
 use nico_bench::{metrics, process};
 
+use crate::web_ui;
 use crate::world::World;
 
 #[derive(Args)]
@@ -48,12 +51,15 @@ pub async fn measure(nico: &Path, arguments: &Arguments) -> anyhow::Result<()> {
     ];
     let server = ApiServer::start_with_operator(nico, &settings).await?;
     let pid = server.pid().context("the server has ended")?;
+    let tab = web_ui::follow_overview(nico, &server).await?;
     let world = World::start(server, machines.try_into()?, 0).await?;
-    world.create_machines(machines.try_into()?).await?;
+    let _remote = world.sync_machines(machines.try_into()?).await?;
     let mut done = 0;
     while done < machines * probes {
         tokio::time::sleep(Duration::from_secs(10)).await;
         done = metrics::sum(&metrics::page(port).await?, "nio_ssh_connections_total{");
+        ensure!(done > 0, "the Git sync has created no Machine");
+        ensure!(!tab.is_finished(), "the live updates have ended");
         eprintln!(
             "{done} probes: {} MB",
             process::resident_memory(pid)? / 1_000_000

@@ -11,9 +11,11 @@ use kube::runtime::conditions::is_crd_established;
 use kube::runtime::wait::await_condition;
 use kube::{Api, ResourceExt};
 use nico_api::references::SecretReference;
-use nico_api::{Machine, MachineSpec};
+use nico_api::{GitSyncSpec, Machine, MachineSpec};
 use nico_bench::api_server::ApiServer;
+use nico_bench::git;
 use nico_bench::spawn::{PATIENCE, spawn};
+use nico_git::test_server::GitServer;
 use nico_ssh::test_server::{key, pem};
 use serde_json::json;
 use tokio::process::{Child, Command};
@@ -95,7 +97,7 @@ impl World {
         stream::iter(0..number)
             .map(|number| {
                 let api = api.clone();
-                let machine = Machine::new(&format!("machine-{number:05}"), self.spec(number));
+                let machine = self.machine(number);
                 async move {
                     api.create(&PostParams::default(), &machine)
                         .await
@@ -108,8 +110,24 @@ impl World {
             .context("cannot create the Machines")
     }
 
-    fn spec(&self, number: usize) -> MachineSpec {
-        MachineSpec {
+    /// Commits this many Machines, and lets a Git sync apply them from the returned server.
+    pub async fn sync_machines(&self, number: usize) -> anyhow::Result<GitServer> {
+        let root = self.api_server.folder().join("remote");
+        let repository = root.join("clusters");
+        git::init(&repository).await?;
+        for machine in (0..number).map(|number| self.machine(number)) {
+            let file = repository.join(format!("manifests/{}.json", machine.name_any()));
+            std::fs::write(file, serde_json::to_vec(&machine)?)?;
+        }
+        git::commit(&repository).await?;
+        let server = GitServer::start(&root, None).await?;
+        let spec = GitSyncSpec::new(server.url("clusters"));
+        nico_sync::enable(&self.api_server.client(), "default", "main", spec).await?;
+        Ok(server)
+    }
+
+    fn machine(&self, number: usize) -> Machine {
+        let spec = MachineSpec {
             ip_address: Some(hosts::address(number).to_string()),
             ssh_user: "root".to_owned(),
             ssh_port: self.port.into(),
@@ -118,6 +136,7 @@ impl World {
                 namespace: None,
             }),
             ..MachineSpec::default()
-        }
+        };
+        Machine::new(&format!("machine-{number:05}"), spec)
     }
 }
