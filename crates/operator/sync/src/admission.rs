@@ -4,6 +4,7 @@
 //! server, NICO's own Secrets, or the sync itself.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -68,7 +69,7 @@ pub(crate) struct Violation {
 /// The inputs of the rules, other than the manifests.
 pub(crate) struct Rules<'a> {
     pub(crate) sync: &'a GitSync,
-    pub(crate) live: &'a Objects,
+    pub(crate) live: &'a Arc<Objects>,
     pub(crate) commit: &'a CommitId,
     pub(crate) defaults: Defaults<'a>,
 }

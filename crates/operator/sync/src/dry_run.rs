@@ -1,12 +1,14 @@
 //! Applies the admission rules to manifests, and lets the API server check their writes without storing them.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use kube::api::ListParams;
-use kube::core::Status;
+use kube::core::{DynamicObject, ObjectList, Request, Status};
 use kube::{Client, ResourceExt};
 use nico_api::GitSync;
 use nico_yaml::Manifest;
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::admission::{Rules, Violation};
@@ -20,26 +22,52 @@ use crate::{execute, patch};
 pub(crate) struct DryRun {
     pub(crate) inventory: BTreeSet<Key>,
     pub(crate) changes: Vec<Change>,
-    /// The objects in the namespace after the changes.
-    pub(crate) after: Objects,
+    /// The objects in the namespace after the changes. They are copied only if there are any changes.
+    pub(crate) after: Arc<Objects>,
+}
+
+/// An object without the large fields that a sync does not need. They are dropped while a list is parsed, so that
+/// those of all its items are never in memory at once.
+#[derive(Clone, Deserialize)]
+#[serde(from = "DynamicObject")]
+struct Trimmed(DynamicObject);
+
+impl From<DynamicObject> for Trimmed {
+    fn from(mut object: DynamicObject) -> Self {
+        object.metadata.managed_fields = None;
+        if let Some(Value::Object(status)) = object.data.get_mut("status") {
+            status.shift_remove("nixFacterResult");
+        }
+        Self(object)
+    }
+}
+
+impl Trimmed {
+    /// Adds the type, which the items of a list can lack.
+    fn with_type(self, kind: Kind) -> Value {
+        let (mut object, resource) = (json!(self.0), kind.resource());
+        (object["apiVersion"], object["kind"]) =
+            (resource.api_version.into(), resource.kind.into());
+        object
+    }
 }
 
 /// Returns the objects in the namespace of `sync`.
-pub(crate) async fn list(client: &Client, sync: &GitSync) -> Result<Objects, Failure> {
+pub(crate) async fn list(client: &Client, sync: &GitSync) -> Result<Arc<Objects>, Failure> {
     let mut objects = Objects::new();
     for kind in Kind::ALL {
         let api = kind.api(client, &sync.namespace().unwrap_or_default());
-        let list = api.list(&ListParams::default()).await;
-        for object in
-            list.map_err(|error| execute::failure(&format!("list the {kind:?} objects"), &error))?
-        {
-            objects.insert(
-                Key::new(kind, &object.name_any()),
-                essentials(kind, json!(object)),
-            );
+        let failure = |error| execute::failure(&format!("list the {kind:?} objects"), &error);
+        let request = Request::new(api.resource_url()).list(&ListParams::default());
+        let request = request
+            .map_err(kube::Error::BuildRequest)
+            .map_err(failure)?;
+        let list: ObjectList<Trimmed> = client.request(request).await.map_err(failure)?;
+        for object in list {
+            objects.insert(Key::new(kind, &object.0.name_any()), object.with_type(kind));
         }
     }
-    Ok(objects)
+    Ok(Arc::new(objects))
 }
 
 /// Checks `manifests`, which were read from `files`.
@@ -64,7 +92,7 @@ pub(crate) async fn run(
         let Some(write) = write else { continue };
         match execute::write(client, &namespace, key, &write, true).await {
             Ok(result) => {
-                let result = essentials(key.kind, json!(result));
+                let result = Trimmed::from(result).with_type(key.kind);
                 let fields = current.map(|current| patch::differences(current, &result, &write));
                 if fields.as_ref().is_none_or(|fields| !fields.is_empty()) {
                     changes.push(Change {
@@ -72,7 +100,7 @@ pub(crate) async fn run(
                         write,
                         fields,
                     });
-                    after.insert(key.clone(), result);
+                    Arc::make_mut(&mut after).insert(key.clone(), result);
                 }
             }
             Err(kube::Error::Api(status)) if [400, 413, 422].contains(&status.code) => {
@@ -105,18 +133,6 @@ pub(crate) async fn run(
         changes,
         after,
     })
-}
-
-/// Drops the large fields that a sync does not need, and adds the type, which the items of a list can lack.
-fn essentials(kind: Kind, mut object: Value) -> Value {
-    let resource = kind.resource();
-    (object["apiVersion"], object["kind"]) = (resource.api_version.into(), resource.kind.into());
-    for (parent, field) in [("metadata", "managedFields"), ("status", "nixFacterResult")] {
-        if let Some(Value::Object(fields)) = object.get_mut(parent) {
-            fields.shift_remove(field);
-        }
-    }
-    object
 }
 
 /// Returns the path and the description of each field that the API server rejected. The server's messages quote

@@ -9,6 +9,7 @@ use nico_api::reason::SyncReason;
 use nico_api::references::LocalReference;
 use nico_git::{Credentials, SigningKey};
 use nico_sops::Keys;
+use std::sync::Arc;
 
 use crate::admission::Rules;
 use crate::controller::Settings;
@@ -156,7 +157,7 @@ impl Observer {
         &self,
         sync: &GitSync,
         inputs: &Inputs,
-        live: &Objects,
+        live: &Arc<Objects>,
         commit: &CommitId,
     ) -> Result<Checked, Failure> {
         let uid = sync.uid().unwrap_or_default();

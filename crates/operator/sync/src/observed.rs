@@ -1,6 +1,7 @@
 //! The snapshot from which a plan is made.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use kube::ResourceExt;
 use nico_api::git_sync::AcceptedCommit;
@@ -15,7 +16,7 @@ use crate::repository::Failure;
 pub(crate) struct Observed {
     pub(crate) sync: GitSync,
     /// The objects in the namespace, unless they could not be listed.
-    pub(crate) live: Option<Objects>,
+    pub(crate) live: Option<Arc<Objects>>,
     /// The commit that `spec.ref` resolves to.
     pub(crate) head: Option<CommitId>,
     /// The result of checking `head`.
@@ -31,7 +32,7 @@ pub(crate) struct Checked {
     pub(crate) inventory: BTreeSet<Key>,
     pub(crate) changes: Vec<Change>,
     /// The objects in the namespace after the changes.
-    pub(crate) after: Objects,
+    pub(crate) after: Arc<Objects>,
     /// The Machines whose installed system the changes erase.
     pub(crate) erasures: Vec<String>,
 }
