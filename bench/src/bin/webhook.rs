@@ -96,7 +96,6 @@ async fn measure(arguments: &Arguments) -> Result<()> {
         .await?;
     let git_server = GitServer::start(root, None).await?;
     let (repository, url) = (root.join("clusters"), git_server.url("clusters"));
-
     git::init(&repository).await?;
     let _hosts = write_manifests(&repository, &url, arguments.machines).await?;
     let mut commit = push(&repository, 0).await?;

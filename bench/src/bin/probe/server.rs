@@ -4,11 +4,12 @@
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 use clap::Args;
 use nico_bench::api_server::ApiServer;
+use nico_bench::spawn::PATIENCE;
 use nico_bench::table::{Against, Table};
 use nico_bench::{metrics, process};
 
@@ -54,11 +55,14 @@ pub async fn measure(nico: &Path, arguments: &Arguments) -> anyhow::Result<()> {
     let tab = web_ui::follow_overview(nico, &server).await?;
     let world = World::start(server, machines.try_into()?, 0).await?;
     let _remote = world.sync_machines(machines.try_into()?).await?;
-    let mut done = 0;
+    let (started, mut done) = (Instant::now(), 0);
     while done < machines * probes {
         tokio::time::sleep(Duration::from_secs(10)).await;
         done = metrics::sum(&metrics::page(port).await?, "nio_ssh_connections_total{");
-        ensure!(done > 0, "the Git sync has created no Machine");
+        ensure!(
+            done > 0 || started.elapsed() < PATIENCE,
+            "no machine is probed"
+        );
         ensure!(!tab.is_finished(), "the live updates have ended");
         eprintln!(
             "{done} probes: {} MB",
