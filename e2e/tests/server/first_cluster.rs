@@ -110,12 +110,14 @@ fn the_remote_and_the_manifests_are_checked(laptop: &Laptop) -> Result<()> {
         laptop,
         "cd clusters && git commit -qam older && touch hosts/new.nix
          sed -i 's/clusters.git/cluster.git/; s/secretDelivery/secretDelivry/' manifests/cluster.yaml
+         echo '  flux: {path: apps}' >>manifests/cluster.yaml
          sed -i 's/name: nico-machines/name: My key/' manifests/machines.yaml",
     )?;
     let findings = [
         "warning  the generated modules are older",
         "push them: manifests/cluster.yaml, manifests/machines.yaml",
         "push them: hosts/new.nix",
+        "warning  a push does not apply spec.flux",
         "FAILED   cannot find a Git repository at git@git.example:cluster.git",
         "FAILED   KubernetesCluster home is invalid",
         "FAILED   Machine w: spec.sshKeySecretRef.name is \"My key\"",

@@ -71,6 +71,12 @@ pub async fn check(
              `deletionProtection: true` to the cluster's spec".to_owned(),
         ));
     }
+    if cluster.spec.flux.is_some() {
+        report(Finding::Warning(format!(
+            "a push does not apply spec.flux; `nico bootstrap {}` installs Flux from it",
+            cluster.name_any()
+        )));
+    }
     if cluster.spec.adopted {
         report(Finding::Warning(
             "the systems of an adopted cluster are not checked here; use `nico adopt --dry-run` before the adoption, \
