@@ -70,7 +70,7 @@ mod tests {
         assert_eq!(found, Vec::<String>::new());
     }
 
-    /// Kubernetes warns about any other format, such as `uint32`, whenever the CRD is applied.
+    /// Kubernetes warns about a format that it does not know, such as `uint32`, whenever the CRD is applied.
     #[test]
     fn kubernetes_knows_every_format() {
         for (file, crd) in all().into_iter().chain(server_only()) {

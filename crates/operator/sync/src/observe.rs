@@ -1,5 +1,7 @@
 //! Reads the repository and the API, and checks a commit completely without changing anything.
 
+use std::sync::Arc;
+
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Client, ResourceExt};
 use nico_api::GitSync;
@@ -9,7 +11,6 @@ use nico_api::reason::SyncReason;
 use nico_api::references::LocalReference;
 use nico_git::{Credentials, SigningKey};
 use nico_sops::Keys;
-use std::sync::Arc;
 
 use crate::admission::Rules;
 use crate::controller::Settings;
