@@ -1,4 +1,4 @@
-//! Measures `nico diff` of a commit that bumps ten charts, beside `kubectl kustomize` on both sides and `diff`.
+//! Measures `nico gitops diff` of a commit that bumps ten charts, beside `kubectl kustomize` on both sides and `diff`.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -107,7 +107,7 @@ struct New {
     /// Directory of the cluster, if the repository has several clusters.
     #[arg(long, value_name = "DIR")]
     cluster: Option<String>,
-    /// Suppress the findings in this baseline file, as in `nico check`.
+    /// Suppress the findings in this baseline file, as in `nico gitops check`.
     #[arg(long, value_name = "FILE")]
     baseline: Option<PathBuf>,
     /// Print the files instead of writing them.
@@ -340,10 +340,11 @@ fn findings(review: &Review<'_>, has_colors: bool) -> String {
     );
     match review.earlier.count(Severity::Error) {
         0 => {}
-        1 => text += "The repository has 1 pre-existing error: see `nico check`.\n",
+        1 => text += "The repository has 1 pre-existing error: see `nico gitops check`.\n",
         errors => {
-            text +=
-                &format!("The repository has {errors} pre-existing errors: see `nico check`.\n");
+            text += &format!(
+                "The repository has {errors} pre-existing errors: see `nico gitops check`.\n"
+            );
         }
     }
     text

@@ -1,4 +1,4 @@
-//! `nico build`: the objects of a kustomization, or those that a Flux Kustomization applies.
+//! `nico gitops build`: the objects of a kustomization, or those that a Flux Kustomization applies.
 
 use std::env;
 use std::path::{Path, PathBuf};
@@ -74,7 +74,7 @@ fn print_kustomization(arguments: &Arguments, name: &str) -> anyhow::Result<u8> 
     let mut found = meant.filter_map(|graph| Some((graph, graph.kustomizations.get(&key)?)));
     let (graph, kustomization) = found.next().with_context(|| {
         format!(
-            "Kustomization {namespace}/{name} not found; run `nico check graph` to list the Kustomizations"
+            "Kustomization {namespace}/{name} not found; run `nico gitops check graph` to list the Kustomizations"
         )
     })?;
     if found.next().is_some() {

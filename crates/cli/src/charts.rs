@@ -76,7 +76,7 @@ fn compare(arguments: &Arguments) -> anyhow::Result<u8> {
     let Tree {
         root, repository, ..
     } = Tree::around(&folder, arguments.root.as_deref())?;
-    // The version of Kubernetes is not taken from a configuration that `nico check` refuses.
+    // The version of Kubernetes is not taken from a configuration that `nico gitops check` refuses.
     config_of(&repository, &root)?;
     arguments.offline.as_deref().map(canonical).transpose()?;
     let told = arguments.kubernetes_version.clone();

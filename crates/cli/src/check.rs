@@ -1,4 +1,4 @@
-//! `nico check`: a GitOps repository, before it is merged.
+//! `nico gitops check`: a GitOps repository, before it is merged.
 
 mod output;
 
@@ -268,8 +268,9 @@ fn show_graph(path: &Path, format: GraphFormat) -> anyhow::Result<u8> {
 }
 
 fn explain(id: &str, output: &Output) -> anyhow::Result<u8> {
-    let rule = rules::find(id)
-        .with_context(|| format!("unknown rule {id}; run `nico check rules` to list the rules"))?;
+    let rule = rules::find(id).with_context(|| {
+        format!("unknown rule {id}; run `nico gitops check rules` to list the rules")
+    })?;
     output.format.print_with(&rule, |screen| {
         screen.write(&format!(
             "{} ({}): {}\n\nOtherwise {}.\nTo fix it: {}.\n\n{}",

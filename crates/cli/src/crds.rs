@@ -59,7 +59,7 @@ fn write_all(folder: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The CRDs as YAML, for the schemas of `nico check`.
+/// The CRDs as YAML, for the schemas of `nico gitops check`.
 #[cfg(feature = "gitops")]
 pub(crate) fn texts() -> Vec<String> {
     let all = render_all().expect("the CRDs can be serialized");

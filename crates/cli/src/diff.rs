@@ -1,4 +1,4 @@
-//! `nico diff`: the objects that a change of a GitOps repository changes.
+//! `nico gitops diff`: the objects that a change of a GitOps repository changes.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -25,7 +25,7 @@ pub(crate) struct Arguments {
     from: String,
     /// Commit or branch to compare to. Defaults to the working tree.
     to: Option<String>,
-    /// The repository root, or a subdirectory from which it is detected as in `nico check`.
+    /// The repository root, or a subdirectory from which it is detected as in `nico gitops check`.
     #[arg(long, default_value = ".", value_name = "DIR")]
     path: PathBuf,
     /// Output format.

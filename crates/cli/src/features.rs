@@ -13,7 +13,15 @@ const COMMANDS: &[(&str, &[&str])] = &[
     ("dev", DEVELOPMENT),
     (
         "gitops",
-        &["app", "bootstrap", "build", "charts", "check", "diff"],
+        &[
+            "app",
+            "bootstrap",
+            "build",
+            "charts",
+            "check",
+            "diff",
+            "gitops",
+        ],
     ),
     ("health", &["flux", "health"]),
     ("mesh", &["mesh", "sandbox netmaker"]),

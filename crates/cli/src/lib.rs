@@ -32,6 +32,8 @@ mod features;
 mod flux;
 mod follow;
 mod format;
+#[cfg(feature = "gitops")]
+mod gitops;
 #[cfg(feature = "health")]
 mod health;
 mod help;
@@ -155,25 +157,17 @@ enum Command {
     /// Try NICO locally, with hosts in Linux namespaces.
     #[cfg(feature = "dev")]
     Sandbox(sandbox::Arguments),
-    /// Validate a Flux repository without a cluster.
-    ///
-    /// Exit codes: 0 no findings at or above --fail-on, 1 warnings, 2 errors, 3 the check could not be run.
+    /// Check, build and compare the manifests of a Flux repository.
+    #[cfg(feature = "gitops")]
+    #[command(subcommand)]
+    Gitops(gitops::Command),
+    /// Former name of `nico gitops check`.
     #[cfg(feature = "gitops")]
     Check(Box<check::Arguments>),
-    /// Build a kustomization and print its objects.
-    ///
-    /// Produces the same objects as kustomize, which does not have to be installed. Objects are printed in the
-    /// order of the kustomization, whereas `kubectl kustomize` sorts them by kind unless `sortOptions` is set. No
-    /// objects are printed if the result would be incomplete.
-    ///
-    /// Exit codes: 0 built, 2 the build failed or is incomplete, 3 the build could not be run.
+    /// Former name of `nico gitops build`.
     #[cfg(feature = "gitops")]
     Build(build::Arguments),
-    /// Compare two commits of a Flux repository.
-    ///
-    /// Builds both commits of a GitOps repository and shows the objects that differ. Secrets are redacted.
-    ///
-    /// Exit codes: 0 compared, 2 the change breaks a build, 3 the commits could not be compared.
+    /// Former name of `nico gitops diff`.
     #[cfg(feature = "gitops")]
     Diff(diff::Arguments),
     #[cfg(feature = "gitops")]
@@ -262,6 +256,8 @@ pub fn nico() -> ExitCode {
         #[cfg(feature = "health")]
         Command::Flux(arguments) => return flux::run(&arguments),
         #[cfg(feature = "gitops")]
+        Command::Gitops(command) => return gitops::run(&command),
+        #[cfg(feature = "gitops")]
         Command::Check(arguments) => return check::run(&arguments),
         #[cfg(feature = "gitops")]
         Command::Build(arguments) => return build::run(&arguments),
@@ -313,7 +309,7 @@ fn refuse(error: clap::Error, words: &[OsString]) -> ! {
     let name = words.get(1).and_then(|name| name.to_str());
     if matches!(
         name,
-        Some("app" | "build" | "charts" | "check" | "diff" | "flux" | "health")
+        Some("app" | "build" | "charts" | "check" | "diff" | "flux" | "gitops" | "health")
     ) && error.use_stderr()
     {
         // The exit code reports the failure even if printing fails.

@@ -1,4 +1,4 @@
-//! Writes the built-in schemas of `nico check`. In this folder: `cargo update && cargo run`.
+//! Writes the built-in schemas of `nico gitops check`. In this folder: `cargo update && cargo run`.
 //!
 //! The source is kube-custom-resources-rs, which makes a crate of the published CustomResourceDefinitions of each API
 //! group. The version of a crate has the date of its definitions.

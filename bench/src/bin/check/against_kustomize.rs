@@ -1,4 +1,4 @@
-//! `nico build` and `nico check` against kustomize. Each time is that of whole processes.
+//! `nico gitops build` and `nico gitops check` against kustomize. Each time is that of whole processes.
 
 use std::env;
 use std::path::Path;

@@ -35,10 +35,10 @@ pub(super) fn run(
     }
     ensure!(
         report.worst() != Some(Severity::Error),
-        "the repository has errors; run `nico check` for details, or suppress them with --baseline"
+        "the repository has errors; run `nico gitops check` for details, or suppress them with --baseline"
     );
     Ok(match report.worst() {
-        Some(Severity::Warning) => "no errors; `nico check` reports warnings",
+        Some(Severity::Warning) => "no errors; `nico gitops check` reports warnings",
         _ => "no errors",
     })
 }

@@ -70,7 +70,7 @@ pub(crate) struct Arguments {
     /// What to do with files that were edited or belong to another cluster.
     #[arg(long, value_name = "ANSWER", ignore_case = true)]
     edited: Option<Edited>,
-    /// Baseline file with `nico check` findings to suppress.
+    /// Baseline file with `nico gitops check` findings to suppress.
     #[arg(long, value_name = "FILE")]
     baseline: Option<PathBuf>,
     /// Restore etcd from this snapshot, which can be encrypted with age.

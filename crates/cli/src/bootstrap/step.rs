@@ -11,7 +11,7 @@ pub(super) enum Step {
     Init,
     /// Validate the inputs, render the template and encrypt the secrets.
     Configure,
-    /// Run `nico check`.
+    /// Run `nico gitops check`.
     Check,
     /// Connect to every node.
     Look,

@@ -56,16 +56,8 @@ pub(crate) const LISTED: &[Group] = &[
         heading: "GitOps",
         // Without Talos support, `bootstrap` only installs Flux.
         commands: match cfg!(feature = "talos") {
-            true => &["check", "build", "diff", "app", "charts", "flux"],
-            false => &[
-                "check",
-                "build",
-                "diff",
-                "app",
-                "charts",
-                "flux",
-                "bootstrap",
-            ],
+            true => &["gitops", "app", "charts", "flux"],
+            false => &["gitops", "app", "charts", "flux", "bootstrap"],
         },
     },
     Group {
@@ -93,7 +85,16 @@ pub(crate) const LISTED: &[Group] = &[
 #[cfg(any(test, all(feature = "mesh", feature = "talos")))]
 pub(crate) const PLUMBING: Group = Group {
     heading: "Plumbing",
-    commands: &["apiserver", "crds", "man", "backup", "restore"],
+    commands: &[
+        "apiserver",
+        "crds",
+        "man",
+        "backup",
+        "restore",
+        "check",
+        "build",
+        "diff",
+    ],
 };
 
 #[cfg(any(test, all(feature = "mesh", feature = "talos")))]

@@ -78,7 +78,7 @@ fn revisions_mean_what_they_mean_to_git() {
         ("mian", "there is no commit \"mian\""),
         ("-- --help", "exit 3"),
     ] {
-        home.expect(&format!("nico diff {arguments}"), words);
+        home.expect(&format!("nico gitops diff {arguments}"), words);
     }
     assert_eq!(home.run("git status --short"), "?? draft.yaml\n");
     home.expect(

@@ -54,6 +54,28 @@ fn the_exit_code_says_how_bad_it_is() {
 }
 
 #[test]
+fn the_former_names_do_the_same_as_nico_gitops() {
+    let tree = tree(WARNING);
+    fs::write(
+        tree.path().join("kustomization.yaml"),
+        "resources: [a.yaml]",
+    )
+    .unwrap();
+    let run = |line: &str| {
+        Command::new(NICO)
+            .args(line.split(' '))
+            .current_dir(&tree)
+            .output()
+            .unwrap()
+    };
+    for (line, expected) in [("check", 1), ("build .", 0), ("diff", 3)] {
+        let output = run(&format!("gitops {line}"));
+        assert_eq!(code(&output), expected, "{output:?}");
+        assert_eq!(output, run(line));
+    }
+}
+
+#[test]
 fn nicos_own_kinds_are_validated_against_their_crds() {
     let machine = "apiVersion: nio.homystack.com/v1alpha1\nkind: Machine\nmetadata: {name: a}\n\
                    spec: {hostname: a.lan, sshPrt: 22}\n";
@@ -69,6 +91,7 @@ fn a_usage_error_is_2_unless_that_means_findings() {
         (&["--foo"], 2),
         (&[], 2),
         (&["check", "--foo"], 3),
+        (&["gitops", "check", "--foo"], 3),
         (&["-o", "xml", "check"], 3),
     ] {
         let output = Command::new(NICO).args(arguments).output();

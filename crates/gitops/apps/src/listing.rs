@@ -25,7 +25,7 @@ pub(crate) fn add(
     }
     let parsed = load::parse(FileId::default(), &text);
     if !parsed.findings.is_empty() {
-        return Err("the file has errors; run `nico check` to see them");
+        return Err("the file has errors; run `nico gitops check` to see them");
     }
     let root = parsed.documents.first();
     let items = root.map_or(&[][..], |root| root.items_of(list));

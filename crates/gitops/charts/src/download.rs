@@ -1,4 +1,4 @@
-//! Downloads of private charts for `nico check --pull` and `nico diff --pull`.
+//! Downloads of private charts for `nico gitops check --pull` and `nico gitops diff --pull`.
 
 use nico_chart_registry::{Chart, Client, Constraint, Error, Options, Source};
 use nico_gitops::Repository;

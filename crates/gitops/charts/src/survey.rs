@@ -54,7 +54,7 @@ pub enum Error {
     #[error(transparent)]
     UnknownApp(#[from] UnknownApp),
     /// One of these two, while parts of the repository cannot be read.
-    #[error("{0}; it may be hidden by errors in {1}, which `nico check` reports")]
+    #[error("{0}; it may be hidden by errors in {1}, which `nico gitops check` reports")]
     Hidden(Box<Error>, String),
     /// The files cannot be edited.
     #[error(transparent)]

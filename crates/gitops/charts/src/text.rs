@@ -104,7 +104,7 @@ impl Report {
         if !self.unread.is_empty() {
             let unread = some_of(&Vec::from_iter(self.unread.iter().cloned()));
             hint(&format!(
-                "Pins or values may be missing, because `nico check` finds errors in {unread}."
+                "Pins or values may be missing, because `nico gitops check` finds errors in {unread}."
             ));
         }
         if proposed > 0 {

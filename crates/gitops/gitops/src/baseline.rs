@@ -115,7 +115,9 @@ impl Baseline {
     /// The text of the file.
     pub fn to_yaml(&self) -> String {
         let yaml = serde_saphyr::to_string(self).expect("plain structs become YAML");
-        format!("# Findings of `nico check` that are known. Written by --write-baseline.\n{yaml}")
+        format!(
+            "# Findings of `nico gitops check` that are known. Written by --write-baseline.\n{yaml}"
+        )
     }
 
     /// Silences what it knows, until `today` is past the last day of an entry. An entry is for one

@@ -21,7 +21,7 @@ pub struct Rule {
     pub consequence: &'static str,
     /// The fix, unless a finding has a more exact one.
     pub fix: &'static str,
-    /// The page of `nico check explain`: reasons, detection, examples.
+    /// The page of `nico gitops check explain`: reasons, detection, examples.
     pub page: &'static str,
 }
 

@@ -43,7 +43,7 @@ pub enum Error {
         source: globset::Error,
     },
     /// No rule has this identifier.
-    #[error("{field}: no rule is called {pattern:?}; `nico check rules` lists them")]
+    #[error("{field}: no rule is called {pattern:?}; `nico gitops check rules` lists them")]
     UnknownRule {
         /// The field.
         field: &'static str,

@@ -68,7 +68,7 @@ impl Decrypted {
             // A finding might quote the text.
             if repository.is_broken(file) {
                 return Err(format!(
-                    "{path} is not valid YAML; run `nico check` to find the error"
+                    "{path} is not valid YAML; run `nico gitops check` to find the error"
                 ));
             }
             let roots = repository.documents_of(file).iter().map(|it| &it.root);

@@ -21,7 +21,7 @@ use redaction::Redaction;
 use snapshot::Entry;
 pub use snapshot::Snapshot;
 
-/// The output of `nico diff --output json`.
+/// The output of `nico gitops diff --output json`.
 #[derive(Debug, Serialize, JsonSchema)]
 #[schemars(title = "Output of nico diff")]
 pub struct Diff {

@@ -9,7 +9,7 @@ use crate::finding::{Finding, Severity};
 
 use super::{Cause, Report};
 
-/// The report of `nico check --format json`.
+/// The report of `nico gitops check --format json`.
 #[derive(Debug, Serialize, JsonSchema)]
 #[schemars(title = "Report of nico check")]
 pub struct Output<'a> {

@@ -1,4 +1,4 @@
-//! Tests of `nico check` and `nico build` through the public API of the crate.
+//! Tests of `nico gitops check` and `nico gitops build` through the public API of the crate.
 
 mod builds;
 mod cases;

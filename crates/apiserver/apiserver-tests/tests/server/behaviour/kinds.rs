@@ -1,4 +1,4 @@
-//! The valid objects that `nico check` is tested with: the server shares its rules.
+//! The valid objects that `nico gitops check` is tested with: the server shares its rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 
