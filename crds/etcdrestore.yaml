@@ -195,6 +195,9 @@ spec:
               restartsPods:
                 description: Whether all containers are restarted, because etcd's revision cannot be raised.
                 type: boolean
+              revertsToken:
+                description: Whether the restore brings back a join token that the cluster has replaced.
+                type: boolean
               startedAt:
                 description: Time at which the approved restore started.
                 format: date-time

@@ -666,8 +666,8 @@ spec:
                   exemptFromHealthCheck:
                     description: |-
                       Components that the health check does not compare: a DaemonSet or static Pod as `NAMESPACE/NAME`, a
-                      systemd unit such as `backup.service`, or the tests `pod-start`, `pod-network` and `kubelet-api`. A
-                      final `*` matches any text.
+                      systemd unit such as `backup.service`, or the tests `pod-start`, `pod-network`, `kubelet-api`, `workers`
+                      and `k0s-leader`. A final `*` matches any text.
                     items:
                       type: string
                     type: array
@@ -1332,6 +1332,64 @@ spec:
                 description: Control plane nodes as `ready/total`, for display.
                 nullable: true
                 type: string
+              criticalSettings:
+                description: >-
+                  Staged changes of settings that cannot be changed node by node. No update
+                  starts until they are approved.
+                nullable: true
+                properties:
+                  approvedAt:
+                    description: >-
+                      Time at which the operator first saw their approval. Absent while they wait for
+                      it.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  changes:
+                    description: The changes.
+                    items:
+                      description: >-
+                        A setting of the distribution that differs between the running system and the
+                        staged one.
+                      properties:
+                        restartsWorkers:
+                          description: >-
+                            Whether workers read the setting from the control plane, and only when they
+                            start.
+                          type: boolean
+                        risk:
+                          description: >-
+                            Set if the setting cannot be changed node by node, so that the change needs an
+                            approval.
+                          nullable: true
+                          properties:
+                            consequence:
+                              description: What goes wrong if the setting is simply rolled out.
+                              type: string
+                            irreversible:
+                              description: >-
+                                Whether a rollback would destroy data. A node that fails is then not rolled
+                                back.
+                              type: boolean
+                            procedure:
+                              description: The right way to make the change.
+                              type: string
+                          required:
+                          - consequence
+                          - procedure
+                          type: object
+                        summary:
+                          description: >-
+                            The setting and its values, such as `secrets-encryption changes from false to
+                            true`.
+                          type: string
+                      required:
+                      - summary
+                      type: object
+                    type: array
+                required:
+                - changes
+                type: object
               dataPlane:
                 description: Status of the workers.
                 nullable: true

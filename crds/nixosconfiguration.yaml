@@ -517,6 +517,50 @@ spec:
                       determined.
                     nullable: true
                     type: string
+                  settings:
+                    description: >-
+                      The settings of a control plane node that differ from the running system, and
+                      act on the whole cluster.
+                    items:
+                      description: >-
+                        A setting of the distribution that differs between the running system and the
+                        staged one.
+                      properties:
+                        restartsWorkers:
+                          description: >-
+                            Whether workers read the setting from the control plane, and only when they
+                            start.
+                          type: boolean
+                        risk:
+                          description: >-
+                            Set if the setting cannot be changed node by node, so that the change needs an
+                            approval.
+                          nullable: true
+                          properties:
+                            consequence:
+                              description: What goes wrong if the setting is simply rolled out.
+                              type: string
+                            irreversible:
+                              description: >-
+                                Whether a rollback would destroy data. A node that fails is then not rolled
+                                back.
+                              type: boolean
+                            procedure:
+                              description: The right way to make the change.
+                              type: string
+                          required:
+                          - consequence
+                          - procedure
+                          type: object
+                        summary:
+                          description: >-
+                            The setting and its values, such as `secrets-encryption changes from false to
+                            true`.
+                          type: string
+                      required:
+                      - summary
+                      type: object
+                    type: array
                   systemPath:
                     description: Nix store path of the system.
                     type: string
@@ -597,6 +641,50 @@ spec:
                       determined.
                     nullable: true
                     type: string
+                  settings:
+                    description: >-
+                      The settings of a control plane node that differ from the running system, and
+                      act on the whole cluster.
+                    items:
+                      description: >-
+                        A setting of the distribution that differs between the running system and the
+                        staged one.
+                      properties:
+                        restartsWorkers:
+                          description: >-
+                            Whether workers read the setting from the control plane, and only when they
+                            start.
+                          type: boolean
+                        risk:
+                          description: >-
+                            Set if the setting cannot be changed node by node, so that the change needs an
+                            approval.
+                          nullable: true
+                          properties:
+                            consequence:
+                              description: What goes wrong if the setting is simply rolled out.
+                              type: string
+                            irreversible:
+                              description: >-
+                                Whether a rollback would destroy data. A node that fails is then not rolled
+                                back.
+                              type: boolean
+                            procedure:
+                              description: The right way to make the change.
+                              type: string
+                          required:
+                          - consequence
+                          - procedure
+                          type: object
+                        summary:
+                          description: >-
+                            The setting and its values, such as `secrets-encryption changes from false to
+                            true`.
+                          type: string
+                      required:
+                      - summary
+                      type: object
+                    type: array
                   systemPath:
                     description: Nix store path of the system.
                     type: string

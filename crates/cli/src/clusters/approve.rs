@@ -1,23 +1,31 @@
-//! `nico approve`: confirms the pending removals of a protected cluster.
+//! `nico approve`: confirms the pending removals of a protected cluster, or a change of critical settings.
 
 use anyhow::ensure;
 use clap::Args;
+use nico_api::KubernetesCluster;
+use nico_api::labels::APPROVED_SETTINGS;
+use nico_api::settings::{Approval, SettingChange};
 use nico_enrolment::edits;
 use nico_terminal::text::printable;
+use serde_json::json;
 
 use super::announce;
-use crate::connection::{Connection, cluster_name};
+use crate::connection::{Connection, Management, cluster_name};
 use crate::output::Screen;
 
-/// Approve the removal of machines from a protected cluster.
+/// Approve the removal of machines, or a critical setting.
 ///
-/// With `deletionProtection`, a change waits if it removes a node with local volumes, or most machines of a role. This
-/// command lists the machines and their volumes, and asks. If the change was a mistake, revert it instead.
+/// With `deletionProtection`, a change waits if it removes a node with local volumes, or most machines of a role. In any
+/// cluster, a commit waits if it changes a setting that cannot be changed node by node. This command lists the
+/// consequences, and asks. If the change was a mistake, revert it instead.
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// Name of the cluster.
     #[arg(value_name = "CLUSTER", value_parser = cluster_name)]
     cluster: String,
+    /// Change critical settings without a backup of etcd.
+    #[arg(long)]
+    skip_backup: bool,
     /// Skip the confirmation prompt.
     #[arg(long, short)]
     yes: bool,
@@ -31,10 +39,14 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         &arguments.cluster,
     );
     let cluster = management.cluster(name).await?;
-    let pending = cluster.status.clone().unwrap_or_default().pending_removals;
+    let status = cluster.status.clone().unwrap_or_default();
+    let pending = status.pending_removals;
+    if let Some(settings) = status.critical_settings.filter(|_| pending.is_empty()) {
+        return approve_settings(&arguments, &management, &cluster, &settings.changes).await;
+    }
     ensure!(
         !pending.is_empty(),
-        "no removal from cluster {name} waits for approval"
+        "no removal from cluster {name} waits for approval, and no setting does"
     );
     let mut consequences = vec![format!(
         "These machines will leave cluster {name} at {}, and their Kubernetes data will be erased:",
@@ -53,5 +65,54 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     management.record(&cluster, "RemovalApproved", note).await;
     Ok(Screen::new().say(&format!(
         "Approved. Follow the removal with `nico status {name} --watch`."
+    ))?)
+}
+
+async fn approve_settings(
+    arguments: &Arguments,
+    management: &Management,
+    cluster: &KubernetesCluster,
+    changes: &[SettingChange],
+) -> anyhow::Result<()> {
+    let (name, skip_backup) = (&arguments.cluster, arguments.skip_backup);
+    let mut consequences = vec![format!(
+        "These settings of cluster {name} at {} cannot be changed node by node:",
+        management.url
+    )];
+    for change in changes {
+        consequences.push(format!("  {}", printable(&change.summary)));
+        consequences.extend(
+            change
+                .warnings()
+                .iter()
+                .map(|it| format!("    {}", printable(it))),
+        );
+    }
+    let backup = if skip_backup {
+        "not backed up"
+    } else {
+        "backed up first"
+    };
+    consequences.push(format!("etcd is {backup}."));
+    announce(
+        &consequences,
+        "Is the cluster prepared for this?",
+        arguments.yes,
+    )?;
+    let approval = Approval {
+        skip_backup,
+        ..cluster.approval_of(changes)
+    };
+    edits::annotate(
+        &management.api::<KubernetesCluster>(),
+        name,
+        APPROVED_SETTINGS,
+        &json!(approval).to_string(),
+    )
+    .await?;
+    let note = format!("approved that {}", approval.changes.join(", and "));
+    management.record(cluster, "SettingApproved", note).await;
+    Ok(Screen::new().say(&format!(
+        "Approved. Follow the rollout with `nico status {name} --watch`."
     ))?)
 }

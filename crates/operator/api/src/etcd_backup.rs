@@ -68,7 +68,7 @@ pub enum Trigger {
     Manual,
     /// `backup.interval` has passed.
     Schedule,
-    /// A control plane node is about to get a newer version of Kubernetes.
+    /// A control plane node is about to get another version of Kubernetes, or another critical setting.
     Upgrade,
     /// The cluster is about to be deleted.
     Deletion,

@@ -107,6 +107,9 @@ pub struct EtcdRestoreStatus {
     /// Whether all containers are restarted, because etcd's revision cannot be raised.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub restarts_pods: bool,
+    /// Whether the restore brings back a join token that the cluster has replaced.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reverts_token: bool,
     /// Time at which the approved restore started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started_at: Option<Time>,

@@ -182,6 +182,8 @@ pub const DELETION_CONFIRMED: &str = "nico.homystack.com/deletion-confirmed";
 /// Annotation on a KubernetesCluster: the Machines whose removal a user has approved, separated by spaces. The operator
 /// takes out each one that has left, or is no longer leaving.
 pub const APPROVED_REMOVALS: &str = "nico.homystack.com/approved-removals";
+/// Annotation on a KubernetesCluster, as JSON: the changes of critical settings that a user has approved. `nico approve` sets it.
+pub const APPROVED_SETTINGS: &str = "nico.homystack.com/approved-settings";
 /// Annotation with the value `true` on a KubernetesCluster: its deletion does not wait for a backup.
 /// On an EtcdRestore, it skips the backup of the data that is replaced.
 pub const SKIP_BACKUP: &str = "nico.homystack.com/skip-backup";

@@ -10,6 +10,7 @@
 //! - [`etcd_backup`], [`etcd_restore`]: `EtcdBackup` and `EtcdRestore`, for the etcd of such a cluster
 //! - [`git_sync`]: `GitSync`, a directory of manifests that `nico server` keeps applied
 //! - [`node_change`]: the record of a node's update, restart, reboot or removal
+//! - [`settings`]: changes to a control plane that act on the whole cluster
 //! - [`remediation`]: the automatic repair of unhealthy nodes
 //! - [`condition`], [`reason`]: Kubernetes conditions and their reasons
 //! - [`labels`], [`names`], [`references`]: labels, annotations, validated names, object references
@@ -40,6 +41,7 @@ pub mod reason;
 pub mod references;
 pub mod remediation;
 mod schema;
+pub mod settings;
 
 pub use etcd_backup::{EtcdBackup, EtcdBackupSpec, EtcdBackupStatus};
 pub use etcd_restore::{EtcdRestore, EtcdRestoreSpec, EtcdRestoreStatus};

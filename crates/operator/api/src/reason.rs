@@ -201,6 +201,7 @@ reasons! {
         DeliveredToHosts = "Secrets are written directly to the hosts, and never to a Nix store.",
         SecretsInNixStore = "The cluster's secrets are added to the flake's source, so they are in the world-readable Nix store.",
         SshKeyOnMachines = "NICO's private SSH key is delivered to the machines, because `spec.deliverSshKey` is not set.",
+        JoinTokenRestored = "A restore has brought back an earlier join token, which has not been rotated since.",
         MigrationPending = "The spec protects the cluster's secrets, but some machines have not been updated yet.",
         CertificatesCurrent = "No certificate of a node is due for renewal.",
         CertificatesRenewing = "The certificates of a node are due, and its restart is pending or in progress.",
@@ -210,6 +211,7 @@ reasons! {
         BackupFailed = "The last backup of etcd has failed. It is retried.",
         BackupOverdue = "No backup of etcd has succeeded for twice `backup.interval`.",
         RemovalNotApproved = "A change would remove a node with local volumes, or most machines of a role, and waits for `nico approve`.",
+        SettingNotApproved = "The commit changes a setting that cannot be changed node by node, and waits for `nico approve`.",
         ManagedByAnotherServer = "Another NICO server or operator has taken a host over, so this one does not change the cluster.",
         Restoring = "An EtcdRestore is rebuilding the control plane.",
         Deleting = "The cluster is being deleted.",
@@ -238,6 +240,7 @@ reasons! {
         RemediationStopped = "An unhealthy node is not repaired, because that is not safe or no step is left.",
         VersionSkew = "A control plane node must be upgraded before a machine with a newer Kubernetes version can join.",
         BackupFirst = "etcd has to be backed up before a control plane node gets another Kubernetes version, or leaves.",
+        SettingNotApproved = "The commit changes a critical setting, and waits for `nico approve`.",
         RemovalNotApproved = "The cluster has `deletionProtection`, and the removal waits for `nico approve`.",
         OutsideWindow = "None of the windows in `rollout.schedule` is open.",
         GateCheck = "One of `rollout.gates` is being checked, or `rollout.soakTime` has not passed yet.",
@@ -282,6 +285,7 @@ impl BlockerReason {
             | Self::RemediationStopped
             | Self::BackupFirst
             | Self::RemovalNotApproved
+            | Self::SettingNotApproved
             | Self::OutsideWindow
             | Self::GateCheck
             | Self::GateClosed

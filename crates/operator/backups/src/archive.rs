@@ -15,6 +15,7 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use jiff::Timestamp;
+use nico_distribution::TokenId;
 use nico_sops::Identity;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -62,6 +63,9 @@ pub struct Manifest {
     /// The size of the database without its history. Only a backup that was verified has it.
     #[serde(skip)]
     pub(crate) compacted_bytes: u64,
+    /// The join token. Only a backup that was verified has it.
+    #[serde(skip)]
+    pub(crate) token: Option<TokenId>,
 }
 
 /// Derives an incarnation from something that identifies a cluster.
@@ -195,7 +199,9 @@ fn read_entries(archive: &mut tar::Archive<impl Read>) -> io::Result<Manifest> {
             entry.take(MAX_HEADER_BYTES).read_to_end(&mut certificate)?;
             manifest.incarnation = Some(incarnation(&certificate));
         } else if path == TOKEN {
-            token = Some(io::read_to_string(entry.take(MAX_HEADER_BYTES))?);
+            token = Some(TokenId::of(&io::read_to_string(
+                entry.take(MAX_HEADER_BYTES),
+            )?));
         } else if path == SNAPSHOT {
             size = Some(entry.size());
             snapshot::check_hash(entry.size(), entry, |chunk| {
@@ -207,7 +213,7 @@ fn read_entries(archive: &mut tar::Archive<impl Read>) -> io::Result<Manifest> {
     let (manifest, snapshot_bytes) = manifest
         .zip(size)
         .ok_or_else(|| invalid("it has no snapshot"))?;
-    if token.is_some_and(|it| !key.is_opened_by(&it)) {
+    if token.as_ref().is_some_and(|it| !key.is_opened_by(it)) {
         return Err(io::Error::other(
             "its token does not open its snapshot, because the token was being rotated",
         ));
@@ -219,6 +225,7 @@ fn read_entries(archive: &mut tar::Archive<impl Read>) -> io::Result<Manifest> {
     Ok(Manifest {
         snapshot_bytes,
         compacted_bytes: tree.compacted_bytes(),
+        token,
         ..manifest
     })
 }

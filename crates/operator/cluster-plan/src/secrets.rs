@@ -13,8 +13,15 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::node_change::NodeChange;
 use nico_api::{KubernetesCluster, Machine, NixosConfiguration, NixosConfigurationSpec};
+use nico_distribution::TokenId;
 
 pub use exposure::{Exposure, ROTATION_ADVICE};
+
+/// The key of the join token's Secret that has the token before the current one.
+pub const PREVIOUS_TOKEN: &str = "previous-token";
+
+/// The key of that Secret that has the last token that a restore has brought back.
+pub const RESTORED_TOKEN: &str = "restored-token";
 
 /// Whether a cluster's Secrets should have an owner reference: only while its deletion resets its hosts.
 ///
@@ -39,6 +46,10 @@ pub struct Secrets {
     pub current: BTreeMap<String, String>,
     /// The copies that exist, by name.
     pub copies: BTreeMap<String, SecretCopy>,
+    /// The join token in the cluster's Secret.
+    pub token: Option<TokenId>,
+    /// Whether a restore has brought that token back.
+    pub is_token_restored: bool,
 }
 
 /// A copy of a Secret.

@@ -2,7 +2,10 @@
 //!
 //! - [`units`]: systemd units, over SSH; [`pods`]: static Pods and those of DaemonSets
 //! - [`tests_on_node`]: starts a Pod, and connects to the kubelet; [`pod_network`]: connects to that Pod
+//! - [`dependents`]: the workers and add-ons, for a control plane node; [`k0s_leader`]: whether k0s has applied a change
 
+mod dependents;
+mod k0s_leader;
 mod pod_network;
 mod pods;
 mod tests_on_node;
@@ -19,7 +22,7 @@ use nico_runtime::causes::chain;
 
 use crate::kubeconfig::Hosts;
 use crate::observed::Observed;
-use crate::observed::components::{Component, Examination, State};
+use crate::observed::components::{Component, Examination, Kind, State};
 use crate::plan::queries::Subject;
 
 use tests_on_node::Tests;
@@ -42,6 +45,8 @@ struct Entry {
     version: String,
     units: Option<(Instant, Examination)>,
     tests: Tests,
+    heartbeats: dependents::Heartbeats,
+    leader: k0s_leader::Leader,
 }
 
 /// The sources from which components are read.
@@ -124,7 +129,13 @@ async fn examine(
     entry: &mut Entry,
     is_baseline: bool,
 ) -> Examination {
-    let Entry { units, tests, .. } = entry;
+    let Entry {
+        units,
+        tests,
+        heartbeats,
+        leader,
+        ..
+    } = entry;
     let of_host = async {
         if let Some((_, known)) = units
             .as_ref()
@@ -137,10 +148,25 @@ async fn examine(
         units.insert((Instant::now(), read)).1.clone()
     };
     let of_node = of_node(sources, subject, tests, is_baseline);
-    let (units, pods) = tokio::join!(of_host, of_node);
+    let of_cluster = limited(async {
+        let (client, Some(others)) = (sources.workload_cluster, &subject.dependents) else {
+            return Ok(vec![]);
+        };
+        let mut components = dependents::addons(client, others).await?;
+        components.extend(heartbeats.test(others, is_baseline));
+        components.extend(
+            leader
+                .test(client, subject.machine.as_str(), others, is_baseline)
+                .await?,
+        );
+        Ok(components)
+    });
+    let (units, pods, others) = tokio::join!(of_host, of_node, of_cluster);
+    let others =
+        others.map_err(|cause| format!("the cluster's add-ons cannot be read: {cause}"))?;
     let units = units.map_err(|cause| format!("its systemd units cannot be read: {cause}"))?;
     let pods = pods.map_err(|cause| format!("its Pods cannot be read: {cause}"))?;
-    Ok([units, pods].concat())
+    Ok([units, pods, others].concat())
 }
 
 async fn of_node(
@@ -174,6 +200,15 @@ async fn of_node(
     }
     let pods = limited(pods::read(sources.workload_cluster, node)).await?;
     Ok([tests, pods].concat())
+}
+
+fn test_result(name: &str, outcome: Result<(), String>) -> Component {
+    Component {
+        kind: Kind::Test,
+        name: name.to_owned(),
+        state: outcome.map_or_else(State::Down, |()| State::Up(String::new())),
+        restarted: None,
+    }
 }
 
 async fn limited<T>(requests: impl Future<Output = Result<T, kube::Error>>) -> Result<T, String> {

@@ -202,6 +202,7 @@ impl Observer {
             secrets: Secrets {
                 current: secrets::current(&secrets, &cluster, all, join_token.as_ref()).await?,
                 copies: secrets::copies(&labeled, &ownership),
+                ..secrets::of_token(join_token.as_ref())
             },
             configurations,
             join_token: join_token_state(&ownership, join_token.as_ref()),

@@ -51,8 +51,12 @@ pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus
             _ => {}
         }
     }
-    for reason in
-        [ClusterReason::DrainBlocked, ClusterReason::GateClosed].map(ClusterReason::as_str)
+    for reason in [
+        ClusterReason::DrainBlocked,
+        ClusterReason::GateClosed,
+        ClusterReason::SettingNotApproved,
+    ]
+    .map(ClusterReason::as_str)
     {
         let is_blocked = |status: &KubernetesClusterStatus| {
             condition::find(&status.conditions, kind::ROLLING_OUT)

@@ -2,7 +2,7 @@
 
 use nico_etcd::Report;
 
-use crate::{Distribution, etcd_answers};
+use crate::{Distribution, TokenId, etcd_answers};
 
 /// The state of Kubernetes on one host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -35,6 +35,9 @@ pub struct Inspection {
     pub has_hooks: bool,
     /// The paths of the volumes that k3s keeps on the host, with or without a PersistentVolume.
     pub volumes: Vec<String>,
+    /// The join token of a k3s or RKE2 cluster: according to etcd if the host's member runs, and otherwise the one
+    /// with which the server last worked.
+    pub token: Option<TokenId>,
 }
 
 /// The state of the systemd service that runs Kubernetes on a host.
@@ -143,6 +146,7 @@ impl Inspection {
             has_no_node: flag(output, "no-node"),
             version: line(output, "version", |version, _| Some(version.to_owned())).ok(),
             has_hooks: flag(output, "hooks"),
+            token: line(output, "token-id", |id, _| Some(TokenId(id.to_owned()))).ok(),
             volumes: (output.lines().filter_map(|it| it.strip_prefix("volume: ")))
                 .map(str::to_owned)
                 .collect(),

@@ -243,7 +243,9 @@ impl Topics {
                 return;
             }
             _ if notice.reason == SyncReason::ErasureNotApproved.as_str() => return,
-            (Some(ClusterReason::RemovalNotApproved), _) => (Kind::ApprovalAwaited, ERROR),
+            (Some(ClusterReason::RemovalNotApproved | ClusterReason::SettingNotApproved), _) => {
+                (Kind::ApprovalAwaited, ERROR)
+            }
             (_, Level::Error) if notice.commit.is_some() => (Kind::RolloutFailed, ERROR),
             (_, Level::Error) if notice.sync.is_none() => (Kind::Problem, DOWN),
             _ if notice.commit.is_some() && report.rollout.is_some() => {

@@ -12,6 +12,8 @@ use nico_cluster_plan::naming::are_copies;
 use nico_cluster_plan::observed::Observed;
 use nico_cluster_plan::plan::configuration::without_user_fields;
 use nico_cluster_plan::plan::{drift, readiness};
+use nico_cluster_plan::role::Role;
+use nico_distribution::settings;
 use nico_machines::configuration::checkout::kubernetes_version;
 
 use crate::compare::{self, Host};
@@ -222,6 +224,10 @@ impl<'a> Machine<'a> {
                     changes: self.running.is_none()
                         || old.ok().is_none_or(|it| it.path != new.path),
                     differences: old.ok().and_then(|old| compare::differences(old, new)),
+                    settings: match (old, self.member.role) {
+                        (Ok(old), Role::ControlPlane) => settings::changes(&old.texts, &new.texts),
+                        _ => vec![],
+                    },
                     from: old.ok().and_then(kubernetes),
                     to: kubernetes(new),
                 };

@@ -67,6 +67,8 @@ struct Derivation {
     package: Option<(String, String)>,
     /// The hashes of the paths that the derivation's outputs probably refer to.
     references: BTreeSet<String>,
+    /// The content of the file that `writeText` or a generator of `pkgs.formats` writes.
+    text: Option<String>,
 }
 
 /// A derivation as `nix derivation show` prints it.
@@ -105,6 +107,12 @@ impl Graph {
             self.derivations.push(derivation);
         }
         Ok(())
+    }
+
+    /// Returns the text at a store path, if its derivation shows that without a build.
+    pub(crate) fn text(&self, path: &str) -> Option<String> {
+        let hash = path.strip_prefix("/nix/store/")?.get(..HASH)?;
+        self.derivations[*self.by_hash.get(hash)?].text.clone()
     }
 
     /// Returns the packages of the system with this derivation.
@@ -173,6 +181,8 @@ impl Derivation {
         Some(Self {
             package: package.map(|(name, version)| (name.to_owned(), version.to_owned())),
             references,
+            text: (attributes.get("text").or(attributes.get("value")))
+                .map(|it| it.as_str().map_or_else(|| it.to_string(), str::to_owned)),
         })
     }
 }

@@ -102,8 +102,9 @@ impl Systems {
         }
         let systems = results.into_iter().map(|result| {
             let evaluated = result?;
-            let system: System = serde_json::from_value(evaluated.details)
+            let mut system: System = serde_json::from_value(evaluated.details)
                 .map_err(|error| format!("the output is not a NixOS system: {error}"))?;
+            system.complete_texts(&self.graph);
             Ok(System {
                 packages: self.graph.packages(&evaluated.derivation),
                 ..system

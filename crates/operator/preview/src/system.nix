@@ -6,6 +6,20 @@ let
   optional = value: if (builtins.tryEval (builtins.deepSeq value true)).success then value else null;
   path = value: optional (if value == null then null else "${value}");
   files = builtins.filter (file: file.enable or true) (builtins.attrValues (config.environment.etc or { }));
+  # The text of a file that a derivation writes is taken from that derivation.
+  textOf =
+    file:
+    if file.text or null != null then
+      file.text
+    else if builtins.isPath file.source && builtins.pathExists file.source then
+      builtins.readFile file.source
+    else
+      null;
+  configPaths = builtins.filter builtins.isPath [
+    (config.services.k3s.configPath or null)
+    (config.services.rke2.configPath or null)
+  ];
+  configures = file: builtins.match ".*(k3s|rke2|k0s|kubeadm).*[.](ya?ml|json|env)" file.target or "" != null;
   unit = _: unit: {
     enable = unit.enable or true;
     text = unit.text or null;
@@ -47,6 +61,18 @@ in
     units = if config ? systemd.units then builtins.mapAttrs unit config.systemd.units else null;
     fstab = config.environment.etc.fstab.text or null;
   };
+  texts = builtins.listToAttrs (
+    builtins.filter (file: file.value != null) (
+      map (file: {
+        name = "/etc/${file.target}";
+        value = textOf file;
+      }) (builtins.filter configures files)
+      ++ map (source: {
+        name = builtins.unsafeDiscardStringContext "${source}";
+        value = textOf { inherit source; };
+      }) configPaths
+    )
+  );
   etc = builtins.listToAttrs (
     map (file: {
       name = file.target;

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use nico_distribution::Distribution;
+use nico_distribution::settings::Files;
 use serde::Deserialize;
 
-use crate::derivations::Packages;
+use crate::derivations::{Graph, Packages};
 
 /// The Nix function that returns a [`System`].
 pub(crate) const DETAILS: &str = include_str!("system.nix");
@@ -21,8 +23,42 @@ pub(crate) struct System {
     pub(crate) systemd: Systemd,
     /// The source, mode and owner of each entry in `/etc`, by relative path.
     pub(crate) etc: BTreeMap<String, String>,
+    /// The files that may configure Kubernetes.
+    pub(crate) texts: Files,
     #[serde(skip)]
     pub(crate) packages: Packages,
+}
+
+impl System {
+    /// Adds the units of Kubernetes to `texts`, and the files that they name, or that a derivation writes for `/etc`.
+    pub(crate) fn complete_texts(&mut self, graph: &Graph) {
+        for name in Distribution::ALL.map(|it| format!("{}.service", it.units()[0])) {
+            let unit = self
+                .systemd
+                .units
+                .as_ref()
+                .and_then(|it| it.get(&name))
+                .filter(|it| it.enable);
+            self.texts.extend(
+                unit.and_then(|it| Some((format!("/etc/systemd/system/{name}"), it.text.clone()?))),
+            );
+        }
+        // A unit may name a script, which names a file.
+        for _ in 0..2 {
+            let words = self
+                .texts
+                .values()
+                .flat_map(|it| it.split([' ', '\n', '=', '"', '\'']));
+            let named =
+                Vec::from_iter(words.filter_map(|it| Some((it.to_owned(), graph.text(it)?))));
+            self.texts.extend(named);
+        }
+        let written = self
+            .etc
+            .iter()
+            .filter_map(|(path, source)| Some((format!("/etc/{path}"), graph.text(source)?)));
+        self.texts.extend(written);
+    }
 }
 
 /// The parts of a system that only a reboot replaces.

@@ -34,8 +34,9 @@ const SERVER_METADATA: [&str; 10] = [
 ];
 
 /// Labels and annotations that controllers and commands write.
-const RESERVED: [&str; 14] = [
+const RESERVED: [&str; 15] = [
     labels::ADOPTION_CONFIRMED,
+    labels::APPROVED_SETTINGS,
     labels::CLUSTER,
     labels::CLUSTER_UID,
     labels::COPY_OF,

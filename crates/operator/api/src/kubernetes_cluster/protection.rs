@@ -1,4 +1,4 @@
-//! The confirmations that a deletion and a removal need.
+//! The confirmations that a deletion, a removal and a critical setting need.
 
 use std::collections::BTreeSet;
 
@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::KubernetesCluster;
 use crate::labels;
+use crate::settings::{Approval, SettingChange};
 
 /// A machine whose removal waits for `nico approve`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -48,6 +49,26 @@ impl KubernetesCluster {
             .into_iter()
             .flat_map(|it| it.split_whitespace())
             .collect()
+    }
+
+    /// Returns an approval of these changes. It also covers later commits, until a rollout has finished.
+    pub fn approval_of(&self, changes: &[SettingChange]) -> Approval {
+        let revision = self.status.as_ref().and_then(|it| it.revision.as_ref());
+        Approval {
+            uid: self.uid(),
+            since: revision.map(|it| it.commit.clone()),
+            changes: changes.iter().map(|it| it.summary.clone()).collect(),
+            skip_backup: false,
+        }
+    }
+
+    /// The approval in the annotation [`labels::APPROVED_SETTINGS`], if it covers all of these changes.
+    pub fn approved(&self, changes: &[SettingChange]) -> Option<Approval> {
+        let given: Approval =
+            serde_json::from_str(self.annotations().get(labels::APPROVED_SETTINGS)?).ok()?;
+        let needed = self.approval_of(changes);
+        let is_current = (&given.uid, &given.since) == (&needed.uid, &needed.since);
+        (is_current && needed.changes.iter().all(|it| given.changes.contains(it))).then_some(given)
     }
 
     /// Returns a `nico` command line about the cluster, in backticks.

@@ -333,8 +333,8 @@ pub struct RolloutStrategy {
     #[schemars(schema_with = "crate::schema::duration")]
     pub min_healthy_time: Duration,
     /// Components that the health check does not compare: a DaemonSet or static Pod as `NAMESPACE/NAME`, a
-    /// systemd unit such as `backup.service`, or the tests `pod-start`, `pod-network` and `kubelet-api`. A
-    /// final `*` matches any text.
+    /// systemd unit such as `backup.service`, or the tests `pod-start`, `pod-network`, `kubelet-api`, `workers`
+    /// and `k0s-leader`. A final `*` matches any text.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub exempt_from_health_check: Vec<String>,
     /// Checks of the cluster's workloads that have to pass before and after the disruption of each node.

@@ -14,6 +14,7 @@ use super::restart::{CertificateStatus, RestartStatus};
 use super::spec::RolloutOrder;
 use crate::etcd_backup::LastBackup;
 use crate::etcd_restore::RestoreInProgress;
+use crate::settings::CriticalSettings;
 
 /// The observed state of a workload cluster.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -89,6 +90,9 @@ pub struct KubernetesClusterStatus {
     /// Removals that wait for `nico approve`. No other change starts in the meantime.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pending_removals: Vec<PendingRemoval>,
+    /// Staged changes of settings that cannot be changed node by node. No update starts until they are approved.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub critical_settings: Option<CriticalSettings>,
     /// The Kubernetes distribution detected on the control plane nodes: `k3s`, `rke2`, `k0s`,
     /// `kubeadm`, or `unknown` for any other.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -8,6 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::labels;
+use crate::settings::SettingChange;
 
 /// The observed state of a NixosConfiguration.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -112,6 +113,9 @@ pub struct StagedSystem {
     /// that is unknown, or if there are more than 64.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub differences: Option<Vec<String>>,
+    /// The settings of a control plane node that differ from the running system, and act on the whole cluster.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub settings: Vec<SettingChange>,
     /// Hash (`sha256:…`) of all inputs that determine the system, except the commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub configuration_hash: Option<String>,

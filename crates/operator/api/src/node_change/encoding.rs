@@ -126,7 +126,9 @@ impl NodeChange {
     /// Replaces the record on a NixosConfiguration or a MachineOperation.
     pub fn write_to(&self, object: &mut impl ResourceExt) {
         let since = self.changing_since.filter(|_| self.kind == Kind::Update);
-        let is_checked = since.is_some() || matches!(self.kind, Kind::Restart | Kind::Reboot);
+        let is_checked = since.is_some()
+            || !self.health_check.effects.is_empty()
+            || matches!(self.kind, Kind::Restart | Kind::Reboot);
         let mut annotations = std::mem::take(object.annotations_mut());
         for (key, value) in [
             (PREVIOUS_SPEC, self.previous.as_deref().map(to_json)),

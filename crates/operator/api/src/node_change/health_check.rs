@@ -41,9 +41,27 @@ pub struct HealthCheck {
     /// Whether the change is harmless, and so is part of a wave.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub harmless: bool,
+    /// What the update does besides replacing the node's system.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub effects: BTreeSet<Effect>,
     /// The evidence so far.
     #[serde(flatten)]
     pub phase: Phase,
+}
+
+/// An effect of an update. The staged system that shows it is gone once it is activated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Effect {
+    /// A setting changes that acts on the whole cluster.
+    ClusterWide,
+    /// A rollback would destroy data.
+    Irreversible,
+    /// A setting changes that workers read when they start.
+    OutdatesWorkers,
+    /// Kubernetes restarts on this worker, to read such a setting. It is recorded before the worker's turn.
+    Restart,
+    /// The node gets a join token that the cluster already has, and keeps it in a rollback.
+    KeepsToken,
 }
 
 /// The evidence that a health check has collected.

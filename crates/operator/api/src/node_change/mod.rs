@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 use crate::NixosConfigurationSpec;
 pub use encoding::{Unreadable, health_check_patch, permit_patch};
 pub use failure::{FailedStep, Failure};
-use health_check::HealthCheck;
+use health_check::{Effect, HealthCheck};
 
 /// The stored state of a change of one node.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -128,6 +128,11 @@ impl NodeChange {
             && self.previous.is_some()
             && check.before.is_none()
             && !check.has_passed()
+    }
+
+    /// Whether the change has this effect.
+    pub fn has(&self, effect: Effect) -> bool {
+        self.health_check.effects.contains(&effect)
     }
 
     /// A copy of the previous spec.

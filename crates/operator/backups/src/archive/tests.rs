@@ -55,7 +55,13 @@ fn the_incarnation_follows_from_the_ca() {
         let host = [format!("backup-file: {file}\n").as_bytes(), &rest].concat();
         let mut file = vec![];
         let written = write(&host[..], &mut file, &keys, Manifest::default()).unwrap();
-        assert_eq!(verify(&file[..], &keys).unwrap(), written);
+        assert_eq!(
+            verify(&file[..], &keys).unwrap(),
+            Manifest {
+                token: Some(TokenId::of("secret")),
+                ..written.clone()
+            }
+        );
         written.incarnation.unwrap()
     };
     assert_eq!(of("tls/server-ca.crt b2xk"), of("pki/ca.crt b2xk"));

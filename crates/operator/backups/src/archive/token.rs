@@ -4,8 +4,8 @@
 //! key, and the old one stays in the history, so the key that was created last counts.
 
 use memchr::memmem::find_iter;
+use nico_distribution::TokenId;
 use prost::encoding::decode_varint;
-use sha2::{Digest, Sha256};
 
 /// The start of etcd's record of such a key: the field `key`, with its length.
 const START: &[u8] = b"\x0a\x17/bootstrap/";
@@ -38,16 +38,9 @@ impl BootstrapKey {
             .drain(..self.window.len().saturating_sub(RECORD_BYTES));
     }
 
-    /// `token` is a password, or `K10CA-HASH::USER:PASSWORD`.
-    pub(super) fn is_opened_by(&self, token: &str) -> bool {
-        let token = token.trim();
-        let password = token
-            .strip_prefix("K10")
-            .and_then(|it| it.split_once("::")?.1.split_once(':'));
-        let hash = Sha256::digest(password.map_or(token, |it| it.1));
-        let hash = String::from_iter(hash.iter().map(|it| format!("{it:02x}")));
+    pub(super) fn is_opened_by(&self, token: &TokenId) -> bool {
         self.newest
-            .is_none_or(|(_, name)| hash.as_bytes().starts_with(&name))
+            .is_none_or(|(_, name)| token.as_str().as_bytes() == name)
     }
 }
 
@@ -72,7 +65,7 @@ mod tests {
             database.chunks(size).for_each(|it| key.search(it));
             let tokens = ["new\n", "K10abc::server:new\n", "old", "K10abc::server:old"];
             assert_eq!(
-                tokens.map(|it| key.is_opened_by(it)),
+                tokens.map(|it| key.is_opened_by(&TokenId::of(it))),
                 [true, true, false, false],
                 "{size}"
             );

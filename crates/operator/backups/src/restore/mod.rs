@@ -6,7 +6,7 @@
 //!
 //! - [`proposal`]: chooses the first node; [`description`]: words the plan that a user approves
 //! - [`plan`]: the next actions of a restore; [`guard`](mod@guard): those of a marked machine
-//! - [`observe`], [`execute`], [`marked`]: their I/O; [`reconnect`]: the workers, Pods and token after a restore
+//! - [`observe`], [`execute`], [`marked`]: their I/O; [`reconnect`]: the workers, Pods and [`token`] after a restore
 
 mod description;
 mod execute;
@@ -18,6 +18,7 @@ mod proposal;
 mod reconnect;
 #[cfg(test)]
 mod simulator;
+mod token;
 
 use std::time::Duration;
 

@@ -8,9 +8,10 @@ use nico_api::kubernetes_cluster::conditions::NODES_HEALTHY;
 use nico_api::reason::ClusterReason;
 use nico_api::{EtcdBackup, EtcdRestore, KubernetesCluster, Machine, condition, labels};
 use nico_cluster_plan::role::Role;
+use nico_distribution::TokenId;
 
 use super::proposal::Host;
-use super::{guard, plan};
+use super::{guard, plan, token};
 use crate::environment::Environment;
 use crate::error::Error;
 use crate::stored::verify;
@@ -124,6 +125,16 @@ pub(super) async fn restore(
     let hosts = join_all(hosts).await;
     let nodes = condition::find(&state.conditions, NODES_HEALTHY);
     let observed = plan::Observed {
+        token: match manifest {
+            Some(_) => token::read(environment, &restore)
+                .await?
+                .map(|it| TokenId::of(&it)),
+            None => None,
+        },
+        awaited_approval: (cluster
+            .as_ref()
+            .filter(|_| !state.pending_removals.is_empty()))
+        .map(|it| it.command("approve")),
         id: restore.uid().unwrap_or_default(),
         created: restore
             .creation_timestamp()

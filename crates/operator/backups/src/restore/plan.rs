@@ -10,7 +10,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use nico_api::EtcdRestoreStatus;
 use nico_api::etcd_restore::{Mark, Part, RestoreInProgress, RestoreStep};
 use nico_api::machine_operation::OperationPhase;
-use nico_distribution::{Distribution, Stage, Survey};
+use nico_distribution::{Distribution, Stage, Survey, TokenId};
 
 use super::proposal::{self, Host};
 use crate::archive::Manifest;
@@ -28,6 +28,10 @@ pub(super) struct Observed {
     pub(super) manifest: Option<Result<Manifest, String>>,
     /// The reason why the user may mean another backup.
     pub(super) warning: Option<String>,
+    /// The join token in the cluster's Secret, before there is a plan.
+    pub(super) token: Option<TokenId>,
+    /// The command for which a change of the cluster's machines waits.
+    pub(super) awaited_approval: Option<String>,
     /// The name for a backup of the data that is replaced; `None` if the user wants none.
     pub(super) undo_name: Option<String>,
     /// The result of that backup, once it has ended.

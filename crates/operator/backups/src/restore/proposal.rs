@@ -3,7 +3,7 @@
 use kube::ResourceExt;
 use nico_api::EtcdBackup;
 use nico_api::etcd_restore::Mark;
-use nico_distribution::{Distribution, LocalEtcd, Survey};
+use nico_distribution::{Distribution, LocalEtcd, Survey, TokenId};
 use nico_terminal::text::size;
 
 use crate::archive::Manifest;
@@ -239,6 +239,17 @@ pub(super) fn earlier_incarnation(backups: &[EtcdBackup], chosen: &str) -> Optio
 pub(super) fn has_other_ca(host: &Survey, backup: &Manifest) -> bool {
     let hashes = host.ca.as_ref().zip(backup.incarnation.as_ref());
     hashes.is_some_and(|(own, start)| !own.starts_with(start))
+}
+
+/// Whether the cluster has replaced the backup's token. One that was created again has never had it.
+pub(super) fn reverts_token(hosts: &[Host], backup: &Manifest, current: Option<&TokenId>) -> bool {
+    let mut surveys = hosts.iter().filter_map(|it| it.survey.as_ref());
+    backup
+        .token
+        .as_ref()
+        .zip(current)
+        .is_some_and(|(old, new)| old != new)
+        && !surveys.any(|it| has_other_ca(it, backup))
 }
 
 fn lack_of_quota(host: &Survey, bytes: u64) -> Option<String> {

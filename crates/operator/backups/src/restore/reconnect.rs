@@ -1,23 +1,19 @@
 //! Brings the join token, the Nodes, the workers and the Pods in line with a restored backup.
 
 use futures::{TryStreamExt, stream};
-use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
-use kube::api::{Patch, PatchParams};
 use nico_api::etcd_restore::{Mark, Part};
 use nico_api::{EtcdRestore, Machine};
-use nico_cluster_plan::naming;
-use nico_cluster_plan::plan::configuration::JOIN_TOKEN;
 use nico_cluster_plan::role::Role;
 use nico_distribution::script::restore::{
-    Scripts, forget_node, forget_node_password, hand_over_node, read_ranges,
+    Scripts, distrust_node, forget_node, forget_node_password, hand_over_node, read_ranges,
+    wait_for_lease, wait_for_worker_profile,
 };
-use nico_distribution::{Stage, Survey};
+use nico_distribution::{Distribution, Stage, Survey};
 use nico_runtime::events::EventKind;
-use serde_json::json;
 
-use super::marked;
-use crate::environment::{Environment, text_of};
+use super::{marked, token};
+use crate::environment::Environment;
 use crate::error::Error;
 use crate::hosts::Hosts;
 
@@ -46,7 +42,7 @@ pub(super) async fn run(
         restarts_pods: status.restarts_pods,
     };
     let credentials = &server.credentials().await?;
-    store_token(environment, &namespace, cluster, &credentials.token).await?;
+    token::store(environment, restore, &credentials.token).await?;
     for departed in &status.departed_machines {
         hosts
             .run(first, "delete a Node through", &forget_node(departed))
@@ -74,6 +70,7 @@ pub(super) async fn run(
                 format!("{error}; retrying"),
             )
             .await;
+        server.distrust(&worker).await?;
         marked::set(environment, restore, &worker.name_any(), Some(mark)).await
     };
     let workers = environment
@@ -82,30 +79,6 @@ pub(super) async fn run(
     stream::iter(workers.into_iter().map(Ok))
         .try_for_each_concurrent(CONCURRENCY, reconnect)
         .await
-}
-
-/// The data of k3s and RKE2 opens only with the token of its time. A rollout delivers it to every machine.
-async fn store_token(
-    environment: &Environment,
-    namespace: &str,
-    cluster: &str,
-    token: &str,
-) -> Result<(), Error> {
-    let (secrets, name) = (
-        environment.api::<Secret>(namespace),
-        naming::join_token(cluster),
-    );
-    let stored = secrets
-        .get_opt(&name)
-        .await?
-        .and_then(|it| text_of(&it, JOIN_TOKEN));
-    if !token.is_empty() && stored.is_some_and(|it| it.rsplit("::server:").next() != Some(token)) {
-        let patch = Patch::Merge(json!({"stringData": {JOIN_TOKEN: token}}));
-        secrets
-            .patch(&name, &PatchParams::default(), &patch)
-            .await?;
-    }
-    Ok(())
 }
 
 /// A control plane node of the restored cluster.
@@ -139,6 +112,15 @@ impl Server<'_> {
         let is_interrupted = host
             .stage_in(scripts.id)
             .is_some_and(|it| it != Stage::Released);
+        if scripts.distribution == Distribution::K0s {
+            hosts
+                .run(
+                    self.machine,
+                    "read the worker profile on",
+                    &wait_for_worker_profile(),
+                )
+                .await?;
+        }
         // The worker of a cluster that was created again has the credentials of another CA.
         if is_interrupted || host.ca.is_some() && host.ca != credentials.ca {
             hosts.run(worker, "stop", &scripts.stop(None)).await?;
@@ -157,9 +139,24 @@ impl Server<'_> {
                 &credentials.token,
             );
             hosts.run(worker, "restart Kubernetes on", &script).await?;
+            let script = wait_for_lease(&worker.name_any());
+            hosts
+                .run(self.machine, "reconnect a worker to", &script)
+                .await?;
+        } else {
+            self.distrust(worker).await?;
         }
         hosts
             .run(worker, "clean up", &scripts.clean_up())
+            .await
+            .map(drop)
+    }
+
+    /// Keeps a worker that has not reported from passing for ready, on the strength of its Node in the backup.
+    async fn distrust(&self, worker: &Machine) -> Result<(), Error> {
+        let script = distrust_node(&worker.name_any());
+        self.hosts
+            .run(self.machine, "update a Node through", &script)
             .await
             .map(drop)
     }

@@ -11,6 +11,8 @@ pub enum NodeRemoval {
     Reinstalled,
     /// The machine's first activation failed.
     JoinFailed,
+    /// The machine is a control plane that no longer runs a kubelet.
+    NoKubelet,
 }
 
 impl fmt::Display for NodeRemoval {
@@ -20,6 +22,7 @@ impl fmt::Display for NodeRemoval {
             Self::Reinstalled => {
                 "was reinstalled: its host has a new /etc/machine-id and no data of the cluster"
             }
+            Self::NoKubelet => "no longer runs a kubelet; reboot it if its containers still run",
             Self::JoinFailed => "failed to join, and has to register again",
         })
     }

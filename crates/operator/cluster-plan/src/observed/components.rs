@@ -5,6 +5,9 @@ use std::time::Duration;
 /// The components of one machine, or the reason why they cannot be read.
 pub type Examination = Result<Vec<Component>, String>;
 
+/// Tells the name of an add-on from that of the node's own Pod of it.
+pub const ON_OTHER_NODES: &str = " on other nodes";
+
 /// One part of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Component {
@@ -29,6 +32,8 @@ pub enum Kind {
     StaticPod,
     /// The node's Pod of a DaemonSet.
     DaemonSet,
+    /// The Pods of a workload in `kube-system` on the other nodes. Its name ends with [`ON_OTHER_NODES`].
+    Addon,
 }
 
 /// The state of a component.
@@ -50,6 +55,10 @@ impl Component {
             Kind::Unit => format!("{name} {predicate}"),
             Kind::Test => format!("{predicate} ({name})"),
             Kind::StaticPod => format!("the static Pod {name} {predicate}"),
+            Kind::Addon => format!(
+                "the Pod of {} {predicate}",
+                name.trim_end_matches(ON_OTHER_NODES)
+            ),
             Kind::DaemonSet => format!("the Pod of DaemonSet {name} {predicate}"),
         }
     }

@@ -5,6 +5,7 @@
 //!   [`disk`], [`drift`], [`join`], [`place`] and each [`disruptive_operation`]
 //! - [`facts`] says whether it serves, is an etcd member, has data and has joined, from the [`evidence`]
 //! - [`baseline`] compares its components; [`certificates`] says when they are due
+//! - [`settings`] and [`token`] say what an update changes for the whole cluster
 //! - [`revision`], [`topology`] and [`version`] read specs, `cluster.nix` and versions; [`history`] reads the last status
 
 pub(crate) mod baseline;
@@ -29,5 +30,7 @@ pub(crate) mod power;
 pub(crate) mod progress;
 pub mod readiness;
 pub(crate) mod revision;
+pub(crate) mod settings;
+pub(crate) mod token;
 pub mod topology;
 pub(crate) mod version;

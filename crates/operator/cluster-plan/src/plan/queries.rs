@@ -15,6 +15,7 @@ use kube::ResourceExt;
 use nico_api::kubernetes_cluster::{BlockerStatus, Change};
 use nico_api::names::MachineName;
 use nico_api::node_change::NodeChange;
+use nico_api::node_change::health_check::Effect;
 use nico_api::reason::{BlockerClass, BlockerReason};
 use nico_api::{Machine, MachineOperation, NixosConfiguration, labels};
 use nico_distribution::{Distribution, Inspection};
@@ -28,8 +29,9 @@ use super::desired::{restart, selection};
 use super::known::disruptive_operation::Operation;
 use super::known::inventory::{Inventory, MachineView};
 use super::known::join::is_join;
-use super::known::readiness;
 use super::known::readiness::ConfigurationState;
+use super::known::version::Version;
+use super::known::{nodeless, readiness};
 use super::permitted::approval::removals_to_check;
 
 pub use super::desired::adoption::configurations_to_evaluate;
@@ -237,6 +239,53 @@ pub struct Subject {
     pub peers: Vec<MachineName>,
     /// A text that changes whenever earlier results no longer apply.
     pub version: String,
+    /// What else a change of the machine acts on, if it is a control plane node.
+    pub dependents: Option<Dependents>,
+}
+
+/// The parts of a cluster that a change of one control plane node can break.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Dependents {
+    /// The other Nodes whose hosts respond and are in no change of their own, with their roles.
+    pub nodes: Vec<(Node, Role)>,
+    /// For a k0s controller, its minor version, such as `1.34`. Empty while that is unknown.
+    pub k0s: Option<String>,
+    /// Whether the change has settings that only the leading controller applies.
+    pub needs_lead: bool,
+}
+
+impl Dependents {
+    fn of(inventory: &Inventory<'_>, machine: &MachineName) -> Self {
+        let record = |it: &MachineView<'_>| {
+            it.configuration
+                .map(NodeChange::without_previous)
+                .unwrap_or_default()
+        };
+        let others = inventory.iter().filter(|(name, it)| {
+            *name != machine
+                && it.machine.is_some_and(Machine::is_discoverable)
+                && it.operations.iter().all(|it| it.is_finished())
+                && record(it).changing_since.is_none()
+        });
+        let own = inventory.get(machine);
+        let version =
+            nodeless::version(inventory, machine).or_else(|| own.node?.kubelet_version.clone());
+        let minor = version
+            .as_deref()
+            .and_then(Version::read)
+            .map(Version::minor);
+        Self {
+            nodes: others
+                .filter_map(|(_, it)| it.node.cloned().zip(it.claim))
+                .collect(),
+            k0s: (inventory.distribution == Some(Distribution::K0s)).then(|| {
+                minor
+                    .map(|it| format!("{}.{}", it.0, it.1))
+                    .unwrap_or_default()
+            }),
+            needs_lead: record(own).has(Effect::ClusterWide),
+        }
+    }
 }
 
 impl Subject {
@@ -266,6 +315,8 @@ impl Subject {
             } else {
                 peers
             },
+            dependents: (view.claim == Some(Role::ControlPlane))
+                .then(|| Dependents::of(inventory, machine)),
             machine: machine.clone(),
             version: format!("{spec:?} {boot:?} {restarts}"),
             node,

@@ -9,6 +9,7 @@ mod renaming;
 mod restore;
 mod rollback;
 mod secrets;
+mod settings;
 
 use nico_api::kubernetes_cluster::{Phase, conditions as kind};
 use nico_api::{condition, labels};

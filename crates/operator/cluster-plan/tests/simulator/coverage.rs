@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 pub(crate) enum Situation {
     ControlPlaneUpdated,
     WorkerUpdated,
+    CriticalSettingChanged,
     RepairedDuringDrain,
     BadRevisionOnControlPlane,
     BadRevisionOnWorker,
@@ -43,7 +44,8 @@ pub(crate) enum Situation {
 }
 
 impl Situation {
-    const ALL: [Self; 35] = [
+    const ALL: [Self; 36] = [
+        Self::CriticalSettingChanged,
         Self::ControlPlaneUpdated,
         Self::WorkerUpdated,
         Self::RepairedDuringDrain,

@@ -17,6 +17,8 @@ pub(crate) struct Commit {
     pub(crate) quality: Quality,
     /// Minor version of Kubernetes.
     pub(crate) minor: u32,
+    /// The value of a critical setting, which cannot be rolled back.
+    pub(crate) setting: usize,
 }
 
 /// An activated NixOS system that runs Kubernetes.

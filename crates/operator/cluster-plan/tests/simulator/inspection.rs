@@ -44,6 +44,10 @@ impl World {
                 (true, false) => LocalEtcd::Down("connection refused".to_owned()),
                 (true, true) => LocalEtcd::Running(self.report(number, machine)),
             },
+            token: self.clusters[number]
+                .token
+                .id()
+                .filter(|_| has_data && system.distribution == Distribution::K3s),
             needs_join: host.join != Join::Done,
             has_no_node: host.is_nodeless(),
             has_hooks: self.clusters[number].shape.needs_credentials,

@@ -6,6 +6,7 @@ use nico_api::NixosConfigurationSpec;
 use nico_cluster_plan::naming;
 use nico_cluster_plan::observed::OwnedSecret;
 use nico_cluster_plan::secrets::{SecretCopy, Secrets};
+use nico_distribution::TokenId;
 
 use crate::world::at;
 
@@ -43,6 +44,11 @@ impl Token {
     pub(crate) fn change(&mut self) {
         self.last += 1;
         self.value = Some(self.last);
+    }
+
+    /// The token of the cluster's data, which a simulated user always rotates together with the Secret.
+    pub(crate) fn id(&self) -> Option<TokenId> {
+        self.value.map(|it| TokenId::of(&it.to_string()))
     }
 
     /// Deletes the Secret.
@@ -120,6 +126,8 @@ impl Token {
         Secrets {
             current: current.into_iter().collect(),
             copies: copies.collect(),
+            token: self.id(),
+            is_token_restored: false,
         }
     }
 }

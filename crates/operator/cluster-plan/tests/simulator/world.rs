@@ -11,6 +11,7 @@ mod manual_changes;
 mod operations;
 mod placement;
 mod power;
+mod settings;
 mod upkeep;
 mod waits;
 
@@ -69,6 +70,8 @@ pub(crate) struct World {
     fails_next_operation: bool,
     pub(crate) refuses_configurations: bool,
     pub(crate) commits: Vec<Commit>,
+    /// The changes of the critical setting that a user has approved, with the numbers of their clusters.
+    approved_settings: BTreeSet<(usize, String)>,
     pub(crate) is_git_reachable: bool,
     pub(crate) coverage: Coverage,
     recent_log: VecDeque<String>,
@@ -99,7 +102,9 @@ impl World {
             commits: vec![Commit {
                 quality: Quality::Good,
                 minor: FIRST_MINOR,
+                setting: 0,
             }],
+            approved_settings: BTreeSet::new(),
             is_git_reachable: true,
             coverage: Coverage::default(),
             recent_log: VecDeque::new(),

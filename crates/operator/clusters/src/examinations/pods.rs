@@ -33,6 +33,11 @@ fn component(pod: &Pod, node: &str, now: Timestamp) -> Option<Component> {
             )
         }
     };
+    state(pod, kind, name, now)
+}
+
+/// The state of a Pod that has not run to completion.
+pub(super) fn state(pod: &Pod, kind: Kind, name: &str, now: Timestamp) -> Option<Component> {
     let status = pod.status.clone().unwrap_or_default();
     if status.phase.as_deref() == Some("Succeeded") {
         return None;

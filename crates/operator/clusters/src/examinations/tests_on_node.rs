@@ -14,9 +14,9 @@ use nico_api::labels::TEST_POD;
 use nico_runtime::causes::chain;
 use serde_json::json;
 
-use super::{Sources, limited, pod_network};
+use super::{Sources, limited, pod_network, test_result};
 use crate::naming;
-use crate::observed::components::{Component, Kind, State};
+use crate::observed::components::Component;
 use crate::plan::queries::Subject;
 
 const NAMESPACE: &str = "kube-system";
@@ -65,17 +65,10 @@ impl Tests {
             ("pod-network", self.network.as_ref()),
             ("kubelet-api", self.kubelet.as_ref()),
         ];
-        let component = |(name, outcome): (&str, Option<&Outcome>)| {
-            Some(Component {
-                kind: Kind::Test,
-                name: name.to_owned(),
-                state: outcome?
-                    .clone()
-                    .map_or_else(State::Down, |()| State::Up(String::new())),
-                restarted: None,
-            })
-        };
-        tests.into_iter().filter_map(component).collect()
+        tests
+            .into_iter()
+            .filter_map(|(name, outcome)| Some(test_result(name, outcome?.clone())))
+            .collect()
     }
 
     /// Takes the next step of each test that has not passed.

@@ -9,7 +9,8 @@ use kube::core::PartialObjectMeta;
 use kube::{Api, ResourceExt};
 use nico_api::reason::ClusterReason;
 use nico_api::{KubernetesCluster, Machine, labels};
-use nico_cluster_plan::secrets::{SecretCopy, key_of};
+use nico_cluster_plan::secrets::{RESTORED_TOKEN, SecretCopy, Secrets, key_of};
+use nico_distribution::TokenId;
 
 use crate::naming;
 use crate::observed::{OwnedSecret, Problem, claimant_uid};
@@ -89,6 +90,17 @@ pub(super) async fn secret(
         .get_opt(name)
         .await
         .map_err(reading(format!("Secret {name}")))
+}
+
+/// What the Secret with the join token says about that token.
+pub(super) fn of_token(secret: Option<&Secret>) -> Secrets {
+    let [token, restored] =
+        [JOIN_TOKEN, RESTORED_TOKEN].map(|key| Some(TokenId::of(&text(secret?, key)?)));
+    Secrets {
+        is_token_restored: token.is_some() && token == restored,
+        token,
+        ..Secrets::default()
+    }
 }
 
 pub(super) fn join_token_state(ownership: &Ownership<'_>, secret: Option<&Secret>) -> OwnedSecret {

@@ -56,6 +56,7 @@ impl Subject<'_> {
             healthy: ready == total
                 && self.concern(ClusterReason::EtcdReadOnly).is_none()
                 && !self.report.silent
+                && !etcd::has_no_leader(self)
                 && self.report.running().is_some(),
             notices,
         }
@@ -125,6 +126,9 @@ impl Subject<'_> {
             (Some(_), _) if self.concern(ClusterReason::OutsideWindow).is_some() => {
                 format!("commit {target} is staged, and waits for a maintenance window")
             }
+            (Some(_), _) if self.concern(ClusterReason::SettingNotApproved).is_some() => {
+                format!("commit {target} is staged, and waits for approval")
+            }
             (Some(_), _) if self.concern(ClusterReason::GateClosed).is_some() => {
                 format!("the rollout of {target} waits for a gate")
             }
@@ -169,7 +173,9 @@ impl Subject<'_> {
             _ if self.concern(ClusterReason::EtcdReadOnly).is_some() => {
                 "the cluster's API is read-only, and Pods that are running keep running".to_owned()
             }
-            _ if report.silent => "NICO cannot tell whether the cluster serves".to_owned(),
+            _ if report.silent || etcd::has_no_leader(self) => {
+                "NICO cannot tell whether the cluster serves".to_owned()
+            }
             None => format!("the cluster has not been ready yet, and {nodes}"),
             Some(_) if report.control_plane.ready_nodes == 0 => {
                 "the cluster does not serve: no control plane node is ready".to_owned()

@@ -91,7 +91,7 @@ pub enum PlanState {
     OutsideWindow,
     /// The next update waits for a gate.
     GateClosed,
-    /// A removal waits for `nico approve`.
+    /// A removal or a critical setting waits for `nico approve`.
     AwaitingApproval,
     /// Pods cannot be evicted from the node that is being drained.
     DrainBlocked,
@@ -142,7 +142,7 @@ impl PlanState {
             Self::Changing => "a rollout is in progress",
             Self::Unhealthy => "the cluster cannot tolerate the loss of another machine",
             Self::OutsideWindow => "the rollout waits for a maintenance window",
-            Self::AwaitingApproval => "a removal waits for your approval",
+            Self::AwaitingApproval => "a change waits for your approval",
             Self::GateClosed => "the rollout waits for a gate",
             Self::DrainBlocked => "the drain is blocked: Pods cannot be evicted",
             Self::Leaving => "machines are being removed from the cluster in turn",

@@ -3,8 +3,10 @@
 
 use std::path::Path;
 
+use nico_api::explanation::Explanation;
 use nico_api::names::MachineName;
 use nico_terminal::tree::Line;
+use serde_json::{from_value, json};
 
 use crate::fixtures::{World, at, name, named, reachable};
 use crate::observed::{Drain, DrainedPod, KubeconfigState, Node, Problem, Source, View, Workload};
@@ -479,4 +481,61 @@ fn a_kubeconfig_that_expires_soon_is_a_warning_with_advice() {
     for words in ["expires at 1970-01-01T00:18:20Z", "nico restart"] {
         assert!(screen.contains(words), "{screen}");
     }
+}
+
+fn explain(
+    world: &World,
+    edit: impl FnOnce(&mut nico_api::KubernetesClusterStatus),
+) -> Explanation {
+    let mut cluster = world.observed.cluster.clone();
+    edit(cluster.status.insert(world.plan().status));
+    let snapshot = Snapshot {
+        clusters: Known::of([cluster]),
+        ..snapshot(world)
+    };
+    status::report(&snapshot, at(1060))
+        .clusters
+        .remove(0)
+        .explanation
+}
+
+#[test]
+fn without_an_etcd_leader_no_node_is_blamed_or_counted_as_ready() {
+    let mut world = five();
+    observed_node(&mut world, "cp-03").ready = false;
+    let members =
+        ["cp-01", "cp-02", "cp-03"].map(|it| json!({"id": "1", "name": it, "healthy": false}));
+    let explanation = explain(&world, |it| {
+        it.etcd = from_value(json!({"members": members})).unwrap()
+    });
+    assert_eq!(
+        explanation.notices[0].what,
+        "no etcd member reports a leader"
+    );
+    assert!(
+        explanation.service.contains("cannot tell"),
+        "{explanation:?}"
+    );
+}
+
+#[test]
+fn a_server_that_fails_after_a_restore_is_shown_with_its_error() {
+    let mut world = five();
+    let mark = json!({"restore": "1", "distribution": "k3s", "part": "Returning", "isStale": true});
+    let machine =
+        std::sync::Arc::make_mut(world.observed.machines.get_mut(&name("cp-02")).unwrap());
+    machine
+        .metadata
+        .annotations
+        .get_or_insert_default()
+        .insert(nico_api::labels::RESTORE.to_owned(), mark.to_string());
+    let servers = json!([{"machine": "cp-02", "ready": false, "message": "no default routes"}]);
+    let explanation = format!(
+        "{:?}",
+        explain(&world, |it| it.api_servers = from_value(servers).unwrap())
+    );
+    assert!(
+        explanation.contains("cp-02 has not joined yet: no default routes"),
+        "{explanation}"
+    );
 }

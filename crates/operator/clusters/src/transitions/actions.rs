@@ -172,7 +172,7 @@ pub fn of_action(action: &Action) -> Option<Event> {
             ..
         } => Some(Event {
             kind: match cause {
-                NodeRemoval::Leaving => EventKind::Normal,
+                NodeRemoval::Leaving | NodeRemoval::NoKubelet => EventKind::Normal,
                 NodeRemoval::Reinstalled | NodeRemoval::JoinFailed => EventKind::Warning,
             },
             reason: "NodeRemoved",

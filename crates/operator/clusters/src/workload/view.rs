@@ -66,7 +66,14 @@ pub(super) async fn read(
             .distribution
             .and_then(Distribution::node_password_suffix)
         {
-            view.node_passwords = node_passwords(client, suffix).await?;
+            match node_passwords(client, suffix).await {
+                Ok(passwords) => view.node_passwords = passwords,
+                // The cluster has just responded. This blocks disruptions, but is no outage.
+                Err(kube::Error::Api(status)) => {
+                    view.not_ready = Some(format!("it cannot list Secrets: {}", status.message));
+                }
+                Err(error) => return Err(error),
+            }
         }
         for node in list.iter().filter(|it| summary(it).drain.is_some()) {
             drains::read(client, &node.name_any(), query.skip, &mut view).await?;

@@ -110,3 +110,32 @@ let reboot = json!({"metadata": {"name": "reboot"}, "spec": {"machineRef": {"nam
         assert_eq!(lab.nodes().get("cp-01").await.unwrap().spec.and_then(|it| it.unschedulable), None);
     }).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_that_cannot_list_its_secrets_is_reachable_but_not_ready() {
+    let lab = Lab::start_embedded(&[]).await;
+    let server = lab.server(Side::WorkloadCluster);
+    server.faults().add(
+        Rule::refuse(Refusal::ServiceUnavailable)
+            .verbs([Verb::List])
+            .resource("Secret"),
+    );
+    let query = Query {
+        uid: "uid",
+        kubeconfig: &server
+            .kubeconfig_for("reader", &["system:masters"])
+            .unwrap(),
+        version: "1",
+        detail: Detail::Rollout,
+        reads_volumes: false,
+        skip: &[],
+        distribution: Some(nico_distribution::Distribution::K3s),
+        was_state_unknown: false,
+    };
+    match Workloads::default().query(&query, Timestamp::now()).await {
+        Workload::Reachable(view) => {
+            assert!(view.not_ready.unwrap().contains("cannot list Secrets"));
+        }
+        other => panic!("{other:?}"),
+    }
+}

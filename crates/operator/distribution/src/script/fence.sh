@@ -60,7 +60,7 @@ cluster_paths() {
   k3s | rke2)
     printf "$base/%s\n" db/etcd db/reset-flag tls cred token node-token agent-token
     ;;
-  k0s) printf "$base/%s\n" etcd pki kubelet.conf kubelet/pki ;;
+  k0s) printf "$base/%s\n" etcd pki kubelet.conf kubelet/pki worker-profile.yaml ;;
   kubeadm)
     echo "$etcd_data/member"
     printf "$manifests/%s.yaml\n" etcd kube-apiserver kube-controller-manager kube-scheduler
@@ -119,7 +119,7 @@ delete_replaced_data() {
 # k3s and RKE2 open their data only with the token of its time. The host gets that token at once, and again from the
 # rollout that follows the restore.
 use_token() {
-  file=$(value_of '(--token-file|^token-file|(K3S|RKE2)_TOKEN_FILE)' "$settings")
+  file=$(value_of '(--token-file|(^|")token-file|(K3S|RKE2)_TOKEN_FILE)' "$settings")
   [ -n "$1" ] && [ -n "$file" ] && file=$(readlink -e "$root$file") || return 0
   current=$(cat "$file")
   [ "${current##*::server:}" != "${1##*::server:}" ] || return 0

@@ -10,6 +10,7 @@
 #   service: unknown | running | stopped
 #   etcd: unknown | no-data | down CAUSE | running STATUS [MEMBER-LIST]
 #   etcd-quota: BYTES    only for a running member
+#   token-id: ID        only for a server of k3s or RKE2
 #   needs-join: yes | no | unknown CAUSE
 #   no-node: yes | no
 #   hooks: yes | no
@@ -110,6 +111,24 @@ check_api_server() {
   fi
 }
 
+# Asks the member itself for the names of the keys from "/bo" to "/bp".
+token_in_etcd() {
+  [ -s "$token_file" ] && call_etcd token 1 KV/Range 10 3 47 98 111 18 3 47 98 112 56 1 64 1 || return 0
+  grep -aoE '/bootstrap/[0-9a-f]{12}' "$work/token.body" | sed 's,.*/,token-id: ,'
+}
+
+token_on_disk() {
+  [ ! -s "$token_file" ] || sed 's/.*::server://' "$token_file" | tr -d '\n' | sha256sum | sed -E 's/(.{12}).*/token-id: \1/'
+}
+
+# Prints the error with which the service or one of its programs has just exited. The status is no place for a whole
+# log line, which may list flags.
+last_fatal_error() {
+  timeout 1 journalctl --quiet --output=cat --lines=3000 --since=-30s "_SYSTEMD_UNIT=${units%% *}.service" 2>/dev/null |
+    grep -aoE 'level=fatal msg=.*|unknown flag: --[[:alnum:]-]+|flag provided but not defined: -[[:alnum:]-]+' |
+    sed -En '${s/^level=fatal msg="?//; s/"$//; s/K10[^ ]*/.../g; s,[^ /]*:[^ ]*@,...@,g; p;}' | tr -cd '[:print:]' | cut -c1-200
+}
+
 check_etcd() {
   find_etcd
   if [ "$etcd_state" != has-data ]; then
@@ -123,6 +142,7 @@ check_etcd() {
     wait "$member_list" || : >"$work/members.body"
     echo "running $(base64 -w0 "$work/status.body") $(base64 -w0 "$work/members.body")"
     echo "etcd-quota: $(etcd_quota)"
+    token_in_etcd
     return
   fi
   wait
@@ -165,6 +185,7 @@ inspect() {
   make_work_directory
   detect_distribution
   load_settings
+  token_file=$root/var/lib/rancher/$distribution/server/token
   find_virtual_ip
   {
     check_api_server >"$work/api-server"
@@ -180,6 +201,10 @@ inspect() {
     [ "$distribution" = none ] || service_of=$distribution
     api_server="not-ready the service of ${service_of:-Kubernetes} is not running"
   fi
+  case $api_server in
+  not-ready*) fatal=$(last_fatal_error) && api_server="not-ready ${fatal:+$fatal; }${api_server#not-ready }" ;;
+  esac
+  case $etcd in running*) ;; *) token_on_disk ;; esac
   printf 'distribution: %s\napi-server: %s\nservice: %s\netcd: %s\n' \
     "$distribution" "$api_server" "$service" "$etcd"
   [ ! -s "$work/control-plane" ] || sed 's/^/control-plane: not-ready /' "$work/control-plane"

@@ -2,7 +2,7 @@
 //!
 //! Each script detects the distribution itself and takes no arguments. It needs a POSIX shell,
 //! coreutils, `grep`, `sed`, and `curl` with HTTP/2. Only [`read_kubeconfig`], [`create_join_credentials`],
-//! [`read_earlier_cluster`], [`restore::read_backup`] and [`restore::read_token`] print secrets. A script exits with
+//! [`read_earlier_cluster`], [`read_settings`], [`restore::read_backup`] and [`restore::read_token`] print secrets. A script exits with
 //! code 0 on success, and explains a failure on standard error.
 //!
 //! A hook in `/etc/nico/kubernetes` replaces the built-in operation: see
@@ -32,6 +32,7 @@ const MAINTENANCE: &str = include_str!("maintenance.sh");
 const MEMBERSHIP: &str = include_str!("membership.sh");
 const RESTART: &str = include_str!("restart.sh");
 const ROLE: &str = include_str!("role.sh");
+const SETTINGS: &str = include_str!("settings.sh");
 
 /// The exit code of [`read_kubeconfig`] if the host has no kubeconfig.
 pub const NO_KUBECONFIG: u32 = 44;
@@ -69,6 +70,12 @@ pub fn renew_certificates() -> String {
 /// controller, or an API server.
 pub fn find_control_plane(system: &str) -> String {
     assemble(&[ROLE], &format!("find_control_plane {}", quote(system)))
+}
+
+/// Prints the configuration of the running NixOS system, and of the one at this path.
+/// [`settings::changes_in`](crate::settings::changes_in) reads the output.
+pub fn read_settings(system: &str) -> String {
+    assemble(&[SETTINGS], &format!("read_settings {}", quote(system)))
 }
 
 /// Removes a member through the host's own etcd member. An absent member is a success.

@@ -7,7 +7,7 @@ call_api() {
   status=$(request api 10 --request "$1" --write-out '%{http_code}' --connect-to "$connect_to" \
     ${3:+--header content-type:application/strategic-merge-patch+json --data-binary "$3"} \
     --cacert "$(credential certificate-authority)" --cert "$(credential client-certificate)" \
-    --key "$(credential client-key)" "${api_url%/}/api/v1/$2") || fail "cannot $1 $2: $(curl_error api)"
+    --key "$(credential client-key)" "${api_url%/}/${api_group:-api}/v1/$2") || fail "cannot $1 $2: $(curl_error api)"
   case $status in
   2* | 404) ;;
   *) fail "cannot $1 $2: status $status" ;;
@@ -43,12 +43,54 @@ forget_password() {
   esac
 }
 
+not_ready='"conditions":[{"type":"Ready","status":"Unknown","reason":"Restored","message":"the host joins the restored cluster"}]'
+
 # usage: hand_over_node NAME
 # kubeadm refuses to join while the Node is Ready, and NICO replaces a Node that has another machine ID than its host.
 hand_over_node() {
   forget_password "$1"
-  ready='{"type":"Ready","status":"Unknown","reason":"Restored","message":"the host joins the restored cluster"}'
-  call_api PATCH "nodes/$1/status" '{"status":{"nodeInfo":{"machineID":""},"conditions":['"$ready"']}}'
+  call_api PATCH "nodes/$1/status" '{"status":{"nodeInfo":{"machineID":""},'"$not_ready}}"
+}
+
+# usage: distrust_node NAME
+# A restored Node is as Ready as it was in the backup.
+distrust_node() {
+  open_api
+  call_api PATCH "nodes/$1/status" "{\"status\":{$not_ready}}"
+}
+
+renewal_of() (
+  api_group=apis/coordination.k8s.io
+  call_api GET "namespaces/kube-node-lease/leases/$1"
+  sed -n 's/.*"renewTime": *"\([^"]*\)".*/\1/p' "$work/api.body"
+)
+
+has_lease_moved() {
+  renewal=$(renewal_of "$1") && [ "$renewal" != "$2" ]
+}
+
+# usage: wait_for_lease NAME
+# Without a Node, nothing from the backup could pass for the worker's state.
+wait_for_lease() {
+  open_api
+  ! is_gone "nodes/$1" || return 0
+  first=$(renewal_of "$1") || exit
+  wait_for 120 "the kubelet of $1 has not renewed its Lease" has_lease_moved "$1" "$first"
+}
+
+is_in_worker_profile() {
+  ! is_gone "namespaces/kube-system/configmaps/worker-config-default-$1" || return 1
+  grep -qE '"nodeLocalLoadBalancing": *"\{\\"enabled\\":true' "$work/api.body" || return 0
+  grep -oE '"apiServerAddresses": *"([^"\\]|\\.)*' "$work/api.body" | grep -qwFf "$work/addresses"
+}
+
+# A k0s worker gives the addresses in its profile to its load balancer, and hears of new ones only through that. The
+# controller corrects the profile once the Lease of the backup's leader has expired.
+wait_for_worker_profile() {
+  open_api
+  ip -oneline address show | sed 's,.* inet6\? \([^/ ]*\).*,\1,' >"$work/addresses"
+  wait_for 180 'k0s has not added this controller to the worker profile' \
+    is_in_worker_profile "$(installed_version | sed -E 's/v([0-9]+\.[0-9]+).*/\1/')"
 }
 
 # usage: forget_node NAME

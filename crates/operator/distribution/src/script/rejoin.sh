@@ -45,8 +45,19 @@ join_server() {
 }
 
 has_lost_its_server() {
-  server=$(value_of '(--server|^server|(K3S|RKE2)_URL)' "$settings")
-  [ "$distribution" != k0s ] && [ -n "$server" ] && ! request server 5 --insecure "${server%/}/cacerts"
+  server=$(value_of '(--server|(^|")server|(K3S|RKE2)_URL)' "$settings")
+  [ -n "$server" ] && ! request server 5 --insecure "${server%/}/cacerts"
+}
+
+# usage: redirect_kubelet ADDRESS
+# The kubeconfig of a k0s or kubeadm worker names the server through which it joined. A virtual IP or a load balancer
+# gets some time to find the new one.
+redirect_kubelet() {
+  server=$(value_of ' server' "$(cat "$base/kubelet.conf" 2>/dev/null)")
+  [ -n "$server" ] && ! (wait_for 15 '' request server 5 --insecure "$server/version") 2>/dev/null || return 0
+  url=https://$(url_host "$1"):6443
+  request server 5 --insecure "$url/version" || fail "it reaches neither $server nor $url"
+  sed -i "s|^\( *server:\).*|\1 $url|" "$base/kubelet.conf" || exit
 }
 
 # An agent writes this file each time that it has got its configuration from a server.
@@ -60,7 +71,10 @@ restart_worker() {
   enter "$1" "$2"
   use_token "$4"
   [ "$distribution" != kubeadm ] || units=kubelet
-  ! has_lost_its_server || use_server "$3"
+  case $distribution in
+  k3s | rke2) ! has_lost_its_server || use_server "$3" ;;
+  *) redirect_kubelet "$3" ;;
+  esac
   start_kubernetes restart
   [ ! -e "$join_settings" ] || wait_for 60 "its agent has not connected to $3" is_agent_connected
 }

@@ -42,6 +42,23 @@ stop_control_plane() {
   stop_static_pods etcd
 }
 
+# A k0s controller and an agent count as started before they have written their certificates, which NICO reads next.
+# The health check reports a service that does not get that far.
+wait_for_certificates() {
+  deadline=$((restarted + 90))
+  while [ "$(date +%s)" -lt "$deadline" ] && ! has_written_certificates; do sleep 0.5; done
+}
+
+has_written_certificates() {
+  if [ -e "$root/var/lib/k0s/pki/server.crt" ] && command -v k0s >/dev/null; then
+    # k0s opens its status socket after it has started the API server.
+    timeout 10 k0s status >/dev/null 2>&1
+  else
+    last=$root/var/lib/rancher/$distribution/agent/client-kubelet.crt
+    [ ! -e "$last" ] || [ "$(date -r "$last" +%s)" -ge "$restarted" ]
+  fi
+}
+
 restart_kubernetes() {
   delegate restart 540
   detect_distribution
@@ -66,6 +83,8 @@ restart_kubernetes() {
   [ "$distribution" != rke2 ] || manifests=$root/var/lib/rancher/rke2/agent/pod-manifests
   # RKE2 starts only once its static Pods work, and leaves them running if their manifests are unchanged.
   [ "$distribution" != rke2 ] || stop_control_plane
+  restarted=$(date +%s)
   systemctl restart "$@" || fail "cannot restart Kubernetes: systemctl restart $* failed"
   [ "$distribution" != kubeadm ] || stop_control_plane
+  wait_for_certificates
 }

@@ -51,6 +51,21 @@ pub fn hand_over_node(name: &str) -> String {
     call("hand_over_node", &[name])
 }
 
+/// Makes a Node not Ready until its kubelet reports.
+pub fn distrust_node(name: &str) -> String {
+    call("distrust_node", &[name])
+}
+
+/// Waits up to two minutes until the kubelet of a Node renews its Lease.
+pub fn wait_for_lease(name: &str) -> String {
+    call("wait_for_lease", &[name])
+}
+
+/// Waits until k0s tells its workers the address of this controller.
+pub fn wait_for_worker_profile() -> String {
+    call("wait_for_worker_profile", &[])
+}
+
 /// Prints `restore-ranges: ` and the Pod ranges of a Node, for [`Scripts::align_pods`].
 pub fn read_ranges(name: &str) -> String {
     call("read_ranges", &[name])

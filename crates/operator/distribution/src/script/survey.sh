@@ -66,7 +66,11 @@ survey() {
     [ ! -d "$directory" ] || echo "restore-backup: ${directory##*/backup-}"
   done
   printf 'restore-system: ' && yes_if has_units_of "$distribution"
-  [ ! -s "$ca" ] || echo "restore-ca: $(sha256sum <"$ca")"
+  # Since 1.33, a k0s worker has the CA only in its kubeconfig.
+  if [ "$distribution" = k0s ] && [ ! -s "$ca" ] && [ -s "$base/kubelet.conf" ]; then
+    ca=$(kubeconfig=$base/kubelet.conf && credential certificate-authority)
+  fi
+  [ ! -f "$ca" ] || [ ! -s "$ca" ] || echo "restore-ca: $(sha256sum <"$ca")"
   installed_version | sed 's/^/restore-version: /'
   [ "$distribution" != kubeadm ] || has_hook init || echo 'restore-keeps-ca: yes'
   printf 'restore-raises-revision: ' && yes_if can_raise_revision

@@ -11,9 +11,27 @@ use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use tempfile::TempDir;
 
 /// The commands that the scripts may use, besides `curl` and `systemctl`.
-const COMMANDS: [&str; 13] = [
-    "base64", "cat", "date", "grep", "mktemp", "od", "paste", "readlink", "rm", "sed", "sh",
-    "sleep", "timeout",
+const COMMANDS: [&str; 20] = [
+    "base64",
+    "cat",
+    "cut",
+    "date",
+    "df",
+    "du",
+    "grep",
+    "head",
+    "mktemp",
+    "od",
+    "paste",
+    "readlink",
+    "rm",
+    "sed",
+    "sh",
+    "sha256sum",
+    "sleep",
+    "sort",
+    "timeout",
+    "tr",
 ];
 
 /// The directory of a host's hooks.

@@ -10,5 +10,7 @@ mod etcd;
 mod hooks;
 mod host;
 mod joining;
+mod k0s;
 mod kubeconfig;
 mod restart;
+mod settings;

@@ -11,14 +11,12 @@ use nico_api::reason::BlockerReason;
 use nico_api::{KubernetesCluster, Machine, condition};
 use nico_cluster_plan::naming;
 use nico_cluster_plan::plan::configuration::JOIN_TOKEN;
+use nico_cluster_plan::secrets::PREVIOUS_TOKEN;
 use nico_distribution::{Distribution, script};
 
 use super::Fleet;
 use crate::edits;
 use crate::error::Error;
-
-/// The key of the Secret under which the token before the last rotation is kept.
-const PREVIOUS_TOKEN: &str = "previous-token";
 
 /// A rotation that has been checked. It has no `Debug`, because it contains secrets.
 pub struct TokenRotation {

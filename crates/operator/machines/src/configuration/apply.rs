@@ -411,7 +411,7 @@ impl<'a> Run<'a> {
                 (record, self.progress.rollbacks() + 1 >= MAX_ROLLBACKS)
             }
             StepError::NotActivated(record) => {
-                let rollback_enabled = self.attempt.desired.request.rollback;
+                let rollback_enabled = self.may_roll_back();
                 (
                     record,
                     !rollback_enabled && record.cause == Some(Cause::Units),

@@ -11,6 +11,8 @@
 #        judge BOOT VERDICT
 #                         ends the trial of the system that has booted
 #        deadline         does that in NICO's absence
+#        outdate …, keep_token …
+#                         prepare a change; see token.sh
 #        run STARTER …    the process that stays, with the arguments of `start`
 #
 # ACTION is switch, boot or test; ROLLBACK is yes or no; SECONDS are those to wait for a
@@ -543,7 +545,7 @@ inspect)
   report
   ;;
 judge) ("$@") && report ;;
-start | confirm | run | deadline) "$@" ;;
+start | confirm | run | deadline | outdate | keep_token) "$@" ;;
 booted)
   if load && [ "$state" = kept ]; then remove_record; fi
   start "$2" "$3" booted "$4" 0 "$5" '' "$5" "$6"

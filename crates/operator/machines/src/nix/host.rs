@@ -6,6 +6,7 @@
 //! back to the previous system unless the activation is confirmed in time. Any result other than a
 //! clean success is kept in a root-only record on the host until the operator has reported it.
 
+pub(crate) mod cluster;
 #[cfg(test)]
 mod loader_tests;
 pub mod space;

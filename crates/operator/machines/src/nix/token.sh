@@ -10,12 +10,16 @@
 # that fails before their restart, and is gone after a reboot.
 noted_readers=/run/nio/token-readers
 
+invocation_of() {
+  invocation=$(systemctl show --property=InvocationID --value "$1" </dev/null)
+  [ -z "$invocation" ] || echo "$1=$invocation"
+}
+
 # Prints UNIT=INVOCATION for each service that was started and whose unit names the token's file.
 token_readers() {
   for unit_file in /etc/systemd/system/*.service; do
     grep -qsF "$shown_files/join-token" "$unit_file" "$unit_file.d"/*.conf || continue
-    invocation=$(systemctl show --property=InvocationID --value "${unit_file##*/}")
-    [ -z "$invocation" ] || echo "${unit_file##*/}=$invocation"
+    invocation_of "${unit_file##*/}"
   done
 }
 
@@ -27,9 +31,42 @@ note_token_readers() {
   fi
 }
 
+# usage: outdate CHANGE UNIT...
+# Lets the next switch restart these services as if they had an old token, once for each change.
+outdate() {
+  ! grep -qsxF "$1" "$noted_readers.change" || return 0
+  mkdir -p "${noted_readers%/*}" || return
+  change=$1
+  shift
+  for unit; do invocation_of "$unit.service"; done >>"$noted_readers" && echo "$change" >"$noted_readers.change"
+}
+
+# usage: keep_token SYSTEM SET
+# Gives the running system the token of the new one, so that no rollback returns a token that the cluster has replaced.
+keep_token() {
+  new_token=${shown_files%/*}/$2/join-token
+  [ -e "$new_token" ] || new_token=$(token_in_store "$1")
+  [ -e "$new_token" ] || return 0
+  old_token=$(token_in_store "$running")
+  if [ -n "$old_token" ]; then
+    cmp -s "$old_token" "$new_token" || mount --bind "$new_token" "$old_token"
+  elif old_token=$shown_files/join-token && [ -e "$old_token" ] && ! cmp -s "$old_token" "$new_token"; then
+    mkdir -p "${noted_readers%/*}" && token_readers >>"$noted_readers" &&
+      cp -p "$old_token" "$old_token.new" && cat "$new_token" >"$old_token.new" && sync "$old_token.new" &&
+      mv "$old_token.new" "$old_token"
+  fi
+}
+
+# Prints the file from which a system reads a token that was delivered with its flake.
+token_in_store() {
+  grep -ohsE '/nix/store/[^ ]*join-token' "$1"/etc/systemd/system/k3s.service "$1"/etc/systemd/system/rke2-*.service | sed 1q
+}
+
 # Prints the services that have not been restarted since the token was replaced.
 outdated_token_readers() {
-  [ ! -s "$noted_readers" ] || token_readers | grep -xFf "$noted_readers" | cut -d= -f1
+  [ ! -s "$noted_readers" ] || sort -u "$noted_readers" | while read -r noted; do
+    [ "$(invocation_of "${noted%%=*}")" != "$noted" ] || echo "${noted%%=*}"
+  done
 }
 
 # Like `switch_to`, but also restarts the readers of a replaced token that the switch has left running.
@@ -39,7 +76,7 @@ switch_with_token() {
   case $switched in 0 | 2 | 4) ;; *) return "$switched" ;; esac
   unrestarted=''
   for reader in $(outdated_token_readers); do
-    echo "restarting $reader, because the join token has changed" >>"$lock/log"
+    echo "restarting $reader, because the join token or a setting of the cluster has changed" >>"$lock/log"
     # 4 is the exit code with which NixOS reports a failed unit.
     run_logged systemctl try-restart "$reader" || switched=4 unrestarted=$reader
   done

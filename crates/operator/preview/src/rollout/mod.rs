@@ -134,6 +134,9 @@ pub(crate) fn predict(
     rollout
         .blockers
         .splice(..0, unapproved.map(|it| it.to_string()));
+    rollout
+        .blockers
+        .splice(..0, unapproved_settings(observed, expected));
     if observed.cluster.is_paused() && !rollout.steps.is_empty() {
         let name = observed.name();
         let paused =
@@ -141,6 +144,29 @@ pub(crate) fn predict(
         rollout.blockers.insert(0, paused);
     }
     prediction
+}
+
+/// Describes the changes that will wait for an approval, which the prediction takes as given.
+fn unapproved_settings(
+    observed: &Observed,
+    expected: &BTreeMap<MachineName, Expected>,
+) -> BTreeSet<String> {
+    let (cluster, changes) = (
+        &observed.cluster,
+        expected.values().flat_map(|it| &it.settings),
+    );
+    let waiting = changes
+        .filter(|it| it.risk.is_some() && cluster.approved(std::slice::from_ref(it)).is_none());
+    let command = cluster.command("approve");
+    waiting
+        .map(|it| {
+            format!(
+                "{}, which needs {command} and a backup. {}",
+                it.summary,
+                it.warnings().join(" ")
+            )
+        })
+        .collect()
 }
 
 /// Describes the waits that the spec asks for, which the prediction skips.

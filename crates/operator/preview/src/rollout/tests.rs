@@ -1,4 +1,5 @@
 use nico_api::kubernetes_cluster::RolloutOrder;
+use nico_api::settings::{Risk, SettingChange};
 use nico_cluster_plan::fixtures::{World as Fixture, at, name, named, reachable};
 use nico_cluster_plan::observed::{Node, Source, Workload};
 use serde_json::{Value, json};
@@ -45,6 +46,7 @@ fn predicted(fixture: &Fixture, changed: &str, version: &str) -> Prediction {
     let expected = fixture.observed.machines.keys().map(|machine| {
         let expected = Expected {
             differences: None,
+            settings: vec![],
             changes: machine.as_str().contains(changed),
             from: Some("1.33.1".to_owned()),
             to: Some(version.to_owned()),
@@ -266,4 +268,26 @@ fn changes_to_nodes_are_listed_and_are_no_rollout() {
         ]
     );
     assert_eq!(prediction.rollout, Rollout::default());
+}
+
+#[test]
+fn a_critical_setting_is_a_blocker_and_the_steps_are_those_after_its_approval() {
+    let change = SettingChange {
+        summary: "a changes".to_owned(),
+        risk: Some(Risk::default()),
+        restarts_workers: true,
+    };
+    let expected = Expected {
+        changes: true,
+        settings: vec![change],
+        ..Expected::default()
+    };
+    let expected = CONTROL_PLANE.map(|it| (name(it), expected.clone()));
+    let prediction = predict(&cluster().observed, &expected.into(), at(2000));
+    assert_eq!(steps(&prediction), "cp-02 cp-03 cp-01 w-01 w-02 w-03");
+    let blockers = prediction.rollout.blockers;
+    assert!(
+        matches!(&blockers[..], [it] if it.starts_with("a changes, which needs `nico approve home`")),
+        "{blockers:?}"
+    );
 }

@@ -12,6 +12,7 @@ use nico_api::names::MachineName;
 use nico_api::node_change::NodeChange;
 use nico_api::node_change::health_check::Phase;
 use nico_api::reason::BlockerReason;
+use nico_api::settings::{Approval, SettingChange};
 use nico_api::{Machine, NixosConfiguration, labels};
 use nico_cluster_plan::action::{Action, NodeEdit};
 use nico_cluster_plan::naming;
@@ -32,6 +33,8 @@ pub(crate) struct Expected {
     pub(crate) changes: bool,
     /// The parts that differ, if they are known.
     pub(crate) differences: Option<Vec<String>>,
+    /// The cluster-wide settings that differ.
+    pub(crate) settings: Vec<SettingChange>,
     /// The Kubernetes version of the running system.
     pub(crate) from: Option<String>,
     /// The Kubernetes version of the new system.
@@ -70,6 +73,22 @@ impl<'a> World<'a> {
         (cluster.spec.deletion_protection, cluster.spec.backup) = (false, None);
         cluster.annotations_mut().remove(labels::PAUSED);
         cluster.annotations_mut().remove(labels::RESTART);
+        let staged = observed
+            .configurations
+            .values()
+            .filter_map(|it| it.status.as_ref()?.staged.as_ref());
+        let changes = staged
+            .map(|it| &it.settings)
+            .chain(expected.values().map(|it| &it.settings));
+        let changes = Vec::from_iter(changes.flatten().cloned());
+        let approval = Approval {
+            skip_backup: true,
+            ..cluster.approval_of(&changes)
+        };
+        (cluster.annotations_mut()).insert(
+            labels::APPROVED_SETTINGS.to_owned(),
+            serde_json::json!(approval).to_string(),
+        );
         let request = Override {
             until: now + SignedDuration::from_hours(24),
             gates: true,

@@ -6,7 +6,7 @@ use nico_api::etcd_restore::RestoreStep;
 use nico_api::machine_operation::OperationPhase;
 
 use super::{Action, Observed, Planner};
-use crate::restore::description::describe;
+use crate::restore::description::{REVERTED_TOKEN, describe};
 use crate::restore::proposal::{self, Choice, Host, Refusal};
 
 /// How long a restore waits until it can make a plan, and until the plan is approved.
@@ -37,7 +37,16 @@ impl Planner<'_> {
         let choice = match (self.blocker(), manifest) {
             (Some(cause), _) => Err(Refusal::Final(cause)),
             (None, Some(Err(cause))) => Err(Refusal::Final(cause.clone())),
-            (None, Some(Ok(manifest))) => proposal::target(hosts, named, manifest),
+            (None, Some(Ok(manifest))) => match (
+                proposal::target(hosts, named, manifest),
+                &self.observed.awaited_approval,
+            ) {
+                // The new machines are claimed only after that.
+                (Err(_), Some(command)) => Err(Refusal::NotYet(format!(
+                    "the change of the cluster's machines needs {command}"
+                ))),
+                (choice, _) => choice,
+            },
             (None, None) => proposal::survivor(hosts, named, self.observed.is_down),
         };
         let manifest = manifest.and_then(|it| it.as_ref().ok());
@@ -57,6 +66,11 @@ impl Planner<'_> {
                     backup.as_deref().zip(manifest),
                     it.undo_backup.as_deref(),
                 );
+                it.reverts_token = manifest.is_some_and(|it| {
+                    proposal::reverts_token(hosts, it, self.observed.token.as_ref())
+                });
+                it.plan
+                    .extend(it.reverts_token.then(|| REVERTED_TOKEN.to_owned()));
                 it.plan.extend(self.observed.warning.clone());
                 it.distribution = Some(choice.distribution.to_string());
                 it.machine = Some(choice.machine);

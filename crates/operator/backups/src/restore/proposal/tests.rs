@@ -204,3 +204,41 @@ fn the_plan_says_what_happens_to_workers_and_pods() {
         assert!(expected.iter().all(|it| plan.contains(it)), "{plan}");
     }
 }
+
+#[test]
+fn a_plan_names_an_awaited_approval_and_a_rotation_that_it_undoes() {
+    use crate::restore::plan::{Action, Observed, plan};
+    for (host, ca, token, expected) in [
+        ("off", "same", "old", "needs `nico approve home`"),
+        (
+            "empty",
+            "same",
+            "new",
+            "Run `nico rotate-token` afterwards.",
+        ),
+        ("empty", "same", "old", "Volumes are not restored."),
+        ("empty", "other", "new", "Volumes are not restored."),
+    ] {
+        let mut observed = Observed {
+            hosts: hosts(host),
+            backup: Some("backup".to_owned()),
+            manifest: Some(Ok(Manifest {
+                distribution: Some("k3s".to_owned()),
+                incarnation: Some("same".to_owned()),
+                token: Some(TokenId::of("old")),
+                ..Manifest::default()
+            })),
+            token: Some(TokenId::of(token)),
+            awaited_approval: Some("`nico approve home`".to_owned()),
+            ..Observed::default()
+        };
+        if let Some(survey) = &mut observed.hosts[0].survey {
+            survey.ca = Some(ca.to_owned());
+        }
+        let [Action::Report(status)] = &plan(&observed, observed.created)[..] else {
+            panic!("no report");
+        };
+        let last = status.plan.last().or(status.message.as_ref()).unwrap();
+        assert!(last.ends_with(expected), "{last}");
+    }
+}

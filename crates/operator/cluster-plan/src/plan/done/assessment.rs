@@ -7,6 +7,7 @@ use kube::ResourceExt;
 use nico_api::etcd_backup::Trigger;
 use nico_api::kubernetes_cluster::{Change, PendingRemoval};
 use nico_api::names::{CommitId, MachineName};
+use nico_api::settings::CriticalSettings;
 use nico_api::{MachineOperation, NixosConfiguration, labels};
 
 use super::rollout::{RolloutPlan, State, conversion};
@@ -29,11 +30,11 @@ use crate::plan::known::readiness::MachineState;
 use crate::plan::known::topology::Topology;
 use crate::plan::permitted::input::RolloutInput;
 
-use super::{backups, restore, rollout};
+use super::{backups, critical_settings, restore, rollout};
 use crate::plan::desired::{
     adoption, cluster_init, configuration, installation, reboots, restart, rollback, selection,
 };
-use crate::plan::known::{history, readiness, topology};
+use crate::plan::known::{history, readiness, settings, topology};
 use crate::plan::permitted::{approval, window};
 
 /// The planner's conclusions about a cluster that is not being deleted.
@@ -55,6 +56,8 @@ pub struct Assessment {
     pub restarts: BTreeMap<MachineName, restart::Need>,
     /// The removals that wait for a user.
     pub pending_removals: Vec<PendingRemoval>,
+    /// The staged changes that need an approval.
+    pub(crate) critical_settings: Option<CriticalSettings>,
     /// The next steps of the rollout.
     pub rollout: RolloutPlan,
     /// The actions of those steps.
@@ -141,7 +144,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
             desired.insert(name.clone(), configuration);
         }
     }
-    let members: Vec<MachineState> = roles
+    let mut members: Vec<MachineState> = roles
         .iter()
         .map(|(name, role)| {
             let mut state =
@@ -157,6 +160,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
             state
         })
         .collect();
+    settings::find_outdated_workers(&mut members);
     let (excluded, touchable): (Vec<_>, Vec<_>) = members
         .iter()
         .cloned()
@@ -191,6 +195,10 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
     let since = opened.map_or(started, |it| it.max(started));
     let awaited_backup = backups::awaited(observed, Trigger::Upgrade, since);
     let removal_backup = backups::before_removal(observed, now);
+    let critical_settings = critical_settings::status(observed, &touchable, now);
+    let settings_blocker = critical_settings
+        .as_ref()
+        .and_then(|it| critical_settings::blocker(observed, it, since));
     let restarts = restart::needs(inventory, now);
     let input = RolloutInput {
         machines: &touchable,
@@ -223,6 +231,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         awaited_backup: awaited_backup.as_deref(),
         removal_backup: removal_backup.as_deref(),
         pending_removals: &pending_removals,
+        settings_blocker: settings_blocker.as_ref(),
         paused: observed.cluster.is_paused() || !pending_removals.is_empty(),
         now,
     };
@@ -241,6 +250,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         steps,
         rollout,
         pending_removals,
+        critical_settings,
         restarts,
         selection,
         desired_state,

@@ -37,8 +37,14 @@ fn last_good(observed: &Observed) -> Option<&EtcdBackup> {
     observed.backups.iter().rfind(|it| it.is_good())
 }
 
+/// The last good backup, unless it is older than the cluster, and so may be of a deleted one with the same name.
+fn last_own(observed: &Observed) -> Option<&EtcdBackup> {
+    let created = observed.cluster.creation_timestamp().map(|it| it.0);
+    last_good(observed).filter(|it| Some(it.time()) >= created)
+}
+
 /// The last backup that has ended, if it has failed.
-fn last_failure(observed: &Observed) -> Option<&EtcdBackup> {
+pub(super) fn last_failure(observed: &Observed) -> Option<&EtcdBackup> {
     let last = observed.backups.iter().rfind(|it| it.is_finished());
     last.filter(|it| !it.is_good())
 }
@@ -54,12 +60,18 @@ fn cause(failure: &EtcdBackup) -> String {
 
 /// What a change waits for if it needs a backup that was started at `since` or later; `None` if it need not wait.
 pub(crate) fn awaited(observed: &Observed, change: Trigger, since: Timestamp) -> Option<String> {
+    observed.cluster.spec.backup.as_ref()?;
+    missing(observed, change, since)
+}
+
+/// Like [`awaited`], even if the spec asks for no backups.
+pub(super) fn missing(observed: &Observed, change: Trigger, since: Timestamp) -> Option<String> {
     let is_recent = |it: &&EtcdBackup| match it.time().as_second().cmp(&since.as_second()) {
         // Times in a status have whole seconds, so any other backup may have started before the change.
         Ordering::Equal => it.spec.trigger == change,
         order => order.is_gt(),
     };
-    if observed.cluster.spec.backup.is_none() || last_good(observed).filter(is_recent).is_some() {
+    if last_good(observed).filter(is_recent).is_some() {
         return None;
     }
     Some(match last_failure(observed).filter(is_recent) {
@@ -148,7 +160,7 @@ pub(crate) fn before_deletion(
 
 /// The value of `status.lastBackup`.
 pub(crate) fn last(observed: &Observed) -> Option<LastBackup> {
-    last_good(observed).map(|it| LastBackup {
+    last_own(observed).map(|it| LastBackup {
         name: it.name_any(),
         time: Time(it.time()),
         size: it.status.as_ref().and_then(|it| it.size).unwrap_or(0),
@@ -166,7 +178,7 @@ pub(crate) fn condition(observed: &Observed, now: Timestamp) -> Option<(Reason, 
     let since = good.or(observed.backups.first()).map(EtcdBackup::time);
     let late = since.zip(interval(observed));
     let late = late.filter(|(since, interval)| has_elapsed(*since, *interval * 2, now));
-    Some(match (late, good) {
+    Some(match (late, last_own(observed)) {
         (Some((since, _)), _) => (
             Reason::BackupOverdue,
             format!("no backup has succeeded since {since:.0}"),

@@ -14,12 +14,12 @@ use super::rollout::{Move, RolloutPlan, State};
 use crate::plan::desired::attempt::Attempt;
 use crate::plan::desired::rollback;
 use crate::plan::known::disruptive_operation::Operation;
-use crate::plan::known::drift;
 use crate::plan::known::inventory::{Inventory, MachineView};
 use crate::plan::known::readiness::ConfigurationState::{
     Absent, Applied, Behind, New, Removing, Staged, Staging,
 };
 use crate::plan::known::readiness::{MachineState, Progress, has_run, is_applied, machine_state};
+use crate::plan::known::{drift, settings};
 use crate::plan::permitted::disruption::Permit;
 use crate::plan::permitted::input::RolloutInput;
 use crate::plan::permitted::order;
@@ -80,7 +80,10 @@ pub(crate) fn fallback(
         &states,
         rollback::active(observed).as_ref(),
     );
-    let is_stopped = attempt.failure.is_some() || cluster.is_paused() || order.is_err();
+    // The data has the settings of that commit.
+    let changes_settings = states.iter().any(settings::is_critical);
+    let is_stopped =
+        changes_settings || attempt.failure.is_some() || cluster.is_paused() || order.is_err();
     is_stopped.then_some((commit.parse().ok()?, machines))
 }
 

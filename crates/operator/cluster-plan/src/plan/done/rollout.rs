@@ -283,7 +283,10 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
         None => turns::start(&mut planner),
         Some(_) => None,
     };
-    if matches!(order, Some(Err(_))) || failure.is_some() || input.halt().is_some() {
+    if matches!(order, Some(Err(_)))
+        || failure.is_some()
+        || input.halt().or(input.unapproved_settings()).is_some()
+    {
         turns::reinstate(&mut planner);
     }
     departure::plan(&mut planner);

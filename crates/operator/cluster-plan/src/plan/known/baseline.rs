@@ -7,7 +7,7 @@ use std::time::Duration;
 use nico_api::kubernetes_cluster::RolloutStrategy;
 use nico_api::node_change::health_check::{Baseline, HealthCheck, Runs};
 
-use crate::observed::components::{Component, Kind, State};
+use crate::observed::components::{Component, Kind, ON_OTHER_NODES, State};
 
 use super::readiness::MachineState;
 
@@ -121,6 +121,7 @@ fn compare(
 }
 
 pub(crate) fn is_exempt(name: &str, strategy: &RolloutStrategy) -> bool {
+    let name = name.trim_end_matches(ON_OTHER_NODES);
     let mut patterns = strategy.exempt_from_health_check.iter();
     patterns.any(|pattern| match pattern.strip_suffix('*') {
         Some(prefix) => name.starts_with(prefix),

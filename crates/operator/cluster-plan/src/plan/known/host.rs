@@ -6,6 +6,8 @@ use nico_api::etcd_restore::Mark;
 use nico_api::labels::FORCE_REMOVE;
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::{Reboot, Trial};
+use nico_api::node_change::NodeChange;
+use nico_api::node_change::health_check::Effect;
 
 use super::power::Power;
 use crate::observed::components::Examination;
@@ -91,7 +93,9 @@ impl Host {
                 .and_then(|it| Some((it.status.as_ref()?.trial.clone()?, it.trial_verdict()))),
             is_recording: view.configuration.is_some_and(|it| {
                 let status = it.status.as_ref().filter(|status| {
-                    status.observed_generation != it.metadata.generation && !it.spec.hold
+                    status.observed_generation != it.metadata.generation
+                        && !it.spec.hold
+                        && !NodeChange::without_previous(it).has(Effect::Restart)
                 });
                 status
                     .and_then(|it| it.staged.as_ref())

@@ -5,6 +5,7 @@ use nico_api::labels::RESTORED;
 use nico_api::nixos_configuration::conditions::{READY, STALLED};
 use nico_api::nixos_configuration::{ActivationAction, Outcome, RebootPolicy, Step};
 use nico_api::reason::ConfigurationReason as Reason;
+use nico_api::settings::SettingChange;
 use nico_api::{NixosConfiguration, condition};
 
 use super::drift;
@@ -46,6 +47,8 @@ pub struct StagedRevision {
     pub is_reboot_due: bool,
     /// The parts that differ from the running system, if they are known.
     pub differences: Option<Vec<String>>,
+    /// The cluster-wide settings that differ from the running system.
+    pub settings: Vec<SettingChange>,
 }
 
 /// The status of a NixosConfiguration that is not applied yet.
@@ -144,6 +147,7 @@ pub(crate) fn state_of(existing: &NixosConfiguration, ever_ran: bool) -> Configu
                 kubernetes_version: staged.kubernetes_version,
                 is_unchanged: staged.unchanged,
                 is_reboot_due,
+                settings: staged.settings,
                 differences: staged
                     .differences
                     .filter(|_| existing.spec.activation().action != ActivationAction::Boot),

@@ -2,6 +2,7 @@
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::node_change::NodeChange;
+use nico_api::node_change::health_check::Effect;
 
 use nico_api::NixosConfiguration;
 use nico_api::names::MachineName;
@@ -77,6 +78,8 @@ pub struct MachineState {
     pub references_secret_directly: bool,
     /// Whether the machine runs with an outdated join token.
     pub has_old_token: bool,
+    /// Whether the machine is a worker that has to restart to read new settings from the control plane.
+    pub(crate) has_old_settings: bool,
     /// Whether the machine needs a reboot to start running the applied system.
     pub awaits_reboot: bool,
     /// Whether the machine's next activation may reboot it.
@@ -209,6 +212,11 @@ impl MachineState {
             }
     }
 
+    /// Whether the machine has a previous spec, to which it can return without destroying data.
+    pub(crate) fn can_roll_back(&self) -> bool {
+        self.record.previous.is_some() && !self.record.has(Effect::Irreversible)
+    }
+
     /// Whether a change has started, and its health check has not passed.
     pub(crate) fn awaits_health_check(&self) -> bool {
         self.record.changing_since.is_some() && !self.record.health_check.has_passed()
@@ -331,6 +339,7 @@ impl MachineState {
     pub fn keeps_its_system(&self) -> bool {
         matches!(&self.configuration, ConfigurationState::Staged(staged) if staged.is_running)
             && !self.has_old_token
+            && !self.has_old_settings
     }
 
     /// Whether the staged revision changes nothing on a machine that is in no change.
@@ -402,6 +411,7 @@ pub fn machine_state(
             references_secret_directly(&existing.spec, &desired.spec)
         }),
         has_old_token: existing.is_some_and(|existing| has_old_token(observed, existing, &record)),
+        has_old_settings: false,
         runs_desired,
         runs_commit: desired.is_some_and(|desired| Some(&desired.spec.reference) == applied),
 

@@ -88,7 +88,7 @@ pub enum Blocker {
         setting: String,
     },
     #[error(
-        "{0} must be updated first to avoid version skew: the desired commit may have a newer Kubernetes version"
+        "{0} must be updated first to avoid version skew: the desired commit may have a newer Kubernetes version, or other critical settings"
     )]
     VersionSkew(MachineName),
     #[error("{0}")]
@@ -97,6 +97,8 @@ pub enum Blocker {
     Remediation(Stop),
     #[error("{0}")]
     RemovalNotApproved(String),
+    #[error("{0}")]
+    SettingNotApproved(String),
     #[error("{0}")]
     OutsideWindow(String),
     #[error("{0}")]
@@ -201,6 +203,7 @@ impl Blocker {
             Self::MaxUnavailable { .. } => Reason::MaxUnavailable,
             Self::VersionSkew(_) => Reason::VersionSkew,
             Self::RemovalNotApproved(_) => Reason::RemovalNotApproved,
+            Self::SettingNotApproved(_) => Reason::SettingNotApproved,
             Self::Remediation(_) => Reason::RemediationStopped,
             Self::BackupFirst(_) => Reason::BackupFirst,
             Self::OutsideWindow(_) => Reason::OutsideWindow,

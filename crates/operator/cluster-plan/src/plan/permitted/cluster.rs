@@ -2,6 +2,7 @@
 
 use nico_api::kubernetes_cluster::Change;
 use nico_api::names::MachineName;
+use nico_distribution::Distribution;
 
 use crate::plan::known::disruptive_operation::Operation;
 use crate::plan::known::etcd::Peer;
@@ -201,6 +202,17 @@ impl<'a> ClusterState<'a> {
     /// waits for the updates of the other nodes, so blocking those updates would cause a deadlock.
     pub(crate) fn waits_for_joins(&self, change: Change) -> bool {
         change == Change::Reboot || join_rules::version_skew(self).is_none()
+    }
+
+    /// Whether a k0s controller has completed the update that ended its kubelet, and still has its Node.
+    pub(crate) fn has_unused_node(&self, machine: &MachineState) -> bool {
+        self.input.distribution == Some(Distribution::K0s)
+            && machine.host.is_nodeless
+            && machine.observed_node.is_some()
+            && machine.is_settled()
+            && self
+                .node(machine)
+                .is_some_and(|it| it.stage == Stage::Current)
     }
 
     /// Whether the etcd member of a leaving machine is being removed.

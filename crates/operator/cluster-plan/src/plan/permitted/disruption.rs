@@ -13,11 +13,12 @@ use super::{
     worker_rules,
 };
 use crate::plan::desired::restart::Need;
-use crate::plan::known::baseline;
 use crate::plan::known::certificates::Urgency;
 use crate::plan::known::disruptive_operation::Operation;
 use crate::plan::known::etcd::{Membership, Peer};
+use crate::plan::known::facts::Repair::ApiServerWorks;
 use crate::plan::known::readiness::MachineState;
+use crate::plan::known::{baseline, settings};
 
 use super::blocker::{Blocker, after, names, unreadable};
 use super::cluster::{ClusterState, RolloutNode};
@@ -137,21 +138,34 @@ impl<'a> Disruption<'a> {
             .then(|| Blocker::OutsideWindow(closed.message.clone()))
     }
 
-    /// Blocks a change of version and the removal of a control plane node until etcd is backed up. A repair does not wait for that.
+    /// Blocks a change of version or of a critical setting, and the removal of a control plane node, until etcd is backed
+    /// up. A repair waits only for a critical setting.
     fn backup(self, cluster: &ClusterState<'_>) -> Option<Blocker> {
-        let (machine, backup) = match self {
+        let input = cluster.input;
+        let backup = match self {
             Self::Update(machine)
-                if machine
-                    .version_change()
-                    .is_some_and(|(from, to)| to != from) =>
+                if settings::is_critical(machine) && input.settings_blocker.is_some() =>
             {
-                (machine, cluster.input.awaited_backup?)
+                return input.settings_blocker.cloned();
             }
-            Self::Remove(_) => (self.begins(cluster)?, cluster.input.removal_backup?),
-            _ => return None,
+            Self::Update(machine) if machine.is_control_plane() && machine.facts.is_serving() => {
+                machine
+                    .version_change()
+                    .filter(|(from, to)| to != from)
+                    .and(input.awaited_backup)
+            }
+            // A machine that has just been rolled back is not known to serve, but its member works.
+            Self::Remove(machine)
+                if machine.is_control_plane()
+                    && (machine.facts.is_serving() || machine.facts.has(ApiServerWorks)) =>
+            {
+                input
+                    .removal_backup
+                    .filter(|_| machine.drain().is_none() && !cluster.is_leaving_etcd(machine))
+            }
+            _ => None,
         };
-        (machine.is_control_plane() && machine.facts.is_serving())
-            .then(|| Blocker::BackupFirst(backup.to_owned()))
+        backup.map(|it| Blocker::BackupFirst(it.to_owned()))
     }
 
     fn is_gated(self, cluster: &ClusterState<'_>) -> bool {
@@ -186,6 +200,7 @@ pub(crate) fn check(
             // Staging is checked again after a drain, because a newer revision may have appeared in the meantime.
             let unstaged = names(cluster.that(RolloutNode::blocks_staging));
             blockers.extend(unstaged.map(Blocker::OthersNotStaged));
+            blockers.extend(input.unapproved_settings());
             blockers.extend(join_rules::earlier_installation(cluster, machine));
             blockers.extend(baseline::error(machine).map(Blocker::StateUnknown));
             blockers.extend(suspects::blocker(cluster, machine));
@@ -271,6 +286,8 @@ pub(crate) fn check(
         Disruption::Taint(machine) => {
             blockers.extend(restart_rules::operation(cluster, machine, false));
         }
+        // No etcd member depends on such a Node.
+        Disruption::DeleteNode(machine) if cluster.has_unused_node(machine) => {}
         Disruption::DeleteNode(machine) => blockers.extend(removal_rules::node(cluster, machine)),
         Disruption::Defragment(machine) => {
             blockers.extend(restart_rules::defragmentation(cluster, machine));

@@ -56,6 +56,9 @@ pub fn harm(strategy: &RolloutStrategy, machine: &MachineState) -> Option<Harm> 
     Some(match &staged.differences {
         _ if machine.has_drifted || !machine.facts.is_serving() => Harm::Repair,
         _ if machine.has_old_token => Harm::Token,
+        _ if machine.has_old_settings || !staged.settings.is_empty() => {
+            Harm::Part("a setting of the cluster".to_owned())
+        }
         _ if staged.is_reboot_due => Harm::Reboot,
         _ if machine
             .version_change()

@@ -87,6 +87,8 @@ pub struct RolloutInput<'a> {
     pub removal_backup: Option<&'a str>,
     /// The removals that wait for a user.
     pub pending_removals: &'a [PendingRemoval],
+    /// What a change of critical settings waits for: its approval, and then its backup.
+    pub settings_blocker: Option<&'a Blocker>,
     /// Whether no further change may start.
     pub paused: bool,
     /// The current time.
@@ -117,6 +119,13 @@ impl<'a> RolloutInput<'a> {
     pub(crate) fn halt(&self) -> Option<Blocker> {
         let unresolved = (!self.is_resolved).then_some(Blocker::SourceUnresolved);
         self.paused.then_some(Blocker::Paused).or(unresolved)
+    }
+
+    /// Blocks all updates while a critical setting waits for its approval.
+    pub(crate) fn unapproved_settings(&self) -> Option<Blocker> {
+        self.settings_blocker
+            .filter(|it| matches!(it, Blocker::SettingNotApproved(_)))
+            .cloned()
     }
 
     /// Blocks while the workload cluster's `/readyz` fails.

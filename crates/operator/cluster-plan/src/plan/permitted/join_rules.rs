@@ -12,6 +12,7 @@ use crate::plan::known::facts::Repair::Reinstalled;
 use crate::plan::known::facts::Truth::{No, Unknown, Yes};
 use crate::plan::known::readiness::ConfigurationState::{Absent, Applied};
 use crate::plan::known::readiness::MachineState;
+use crate::plan::known::settings;
 use crate::role::Role;
 
 use super::blocker::{Blocker, after, names};
@@ -33,7 +34,8 @@ pub(crate) fn version_skew(cluster: &ClusterState<'_>) -> Option<Blocker> {
     joined.extend(excluded.filter(|it| it.is_control_plane() && !it.facts.is_down()));
     let older = joined.iter().find(|it| {
         let change = it.version_change().filter(|_| it.updated);
-        !it.runs_commit && change.is_none_or(|(from, to)| from.minor() < to.minor())
+        settings::is_critical(it)
+            || !it.runs_commit && change.is_none_or(|(from, to)| from.minor() < to.minor())
     })?;
     Some(Blocker::VersionSkew(older.machine.clone()))
 }

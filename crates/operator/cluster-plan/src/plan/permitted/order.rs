@@ -1,5 +1,5 @@
 //! Decides whether control plane nodes or workers are updated first, based on changes to the Kubernetes
-//! version and the join token.
+//! version, the join token and the settings of the cluster.
 //!
 //! Under Kubernetes' version skew policy, a kubelet must not be newer than its API server, and an API
 //! server is upgraded one minor version at a time.
@@ -8,9 +8,11 @@ use nico_api::kubernetes_cluster::RolloutOrder::{self, Auto, ControlPlaneFirst, 
 use nico_api::kubernetes_cluster::{Rollback, RolloutStrategy, VersionChange, VersionVerdict};
 
 use crate::plan::known::readiness::MachineState;
+use crate::plan::known::settings;
 use crate::plan::known::version::Version;
 
 const NEW_TOKEN: &str = "the servers need the new join token before the agents";
+const NEW_SETTINGS: &str = "a setting of the whole cluster changes";
 
 /// The role that is updated first, and the reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,10 +60,17 @@ pub fn decide(
     let upgrade =
         upgrade.map(|(from, to, _)| format!("Kubernetes is upgraded from {from} to {to}"));
     let (first, why) = match (refused, &upgrade, so_far) {
+        // In the other order, the setting would not take effect.
+        _ if configured != Auto && members.iter().any(|it| it.has_old_settings) => {
+            (ControlPlaneFirst, NEW_SETTINGS)
+        }
         _ if configured != Auto => (configured, "rollout.order requires it"),
         (Some(refused), ..) => return Err(refused.clone()),
         (_, Some(upgrade), _) => (ControlPlaneFirst, upgrade.as_str()),
         _ if members.iter().any(|member| member.has_old_token) => (ControlPlaneFirst, NEW_TOKEN),
+        _ if members.iter().any(|it| !settings::effects(it).is_empty()) => {
+            (ControlPlaneFirst, NEW_SETTINGS)
+        }
         _ if !changes.is_empty() => (WorkersFirst, "this is not a Kubernetes upgrade"),
         // The versions are read from the Nodes of the machines that await their update. Those Nodes may be
         // missing briefly, which must not change the order.

@@ -54,6 +54,7 @@ pub(crate) fn requeue_after(
     let is_waited_for = |blocked: &rollout::Blocked| match blocked.blocker.reason() {
         BlockerReason::Paused
         | BlockerReason::RecordUnreadable
+        | BlockerReason::SettingNotApproved
         | BlockerReason::OutsideWindow
         | BlockerReason::GateClosed => false,
         BlockerReason::GateCheck => true,

@@ -182,6 +182,7 @@ pub fn while_deleting(
         blockers: vec![],
         unhealthy_nodes: vec![],
         pending_removals: vec![],
+        critical_settings: None,
         last_backup: backups::last(observed),
         restore: None,
         conditions: with_conditions(observed, now, [(kind::READY, ready)]),
@@ -331,6 +332,7 @@ impl Report<'_> {
                 .map(Blocked::status)
                 .collect(),
             pending_removals: self.assessment.pending_removals.clone(),
+            critical_settings: self.assessment.critical_settings.clone(),
             unhealthy_nodes: self.unhealthy_nodes(),
             distribution: self.distribution(),
             api_servers: self.api_servers(),

@@ -143,3 +143,10 @@ fn without_git_or_a_token_a_node_is_rolled_back_and_a_step_that_needs_them_says_
         );
     }
 }
+
+#[test]
+fn no_worker_is_ready_before_a_control_plane_node_has_been() {
+    let mut world = World::of_one_control_plane_and_one_worker().applied();
+    world.report_not_ready("cp-01", "ActivationFailed", "k3s.service failed");
+    assert_eq!(world.plan().status.data_plane_ready.unwrap(), "0/1");
+}

@@ -2,8 +2,9 @@
 
 use nico_api::kubernetes_cluster::conditions as kind;
 use nico_api::nixos_configuration::Delivery;
+use nico_distribution::{Inspection, TokenId};
 
-use super::{action_names, condition, home, run};
+use super::{action_names, condition, home, push, run};
 use crate::fixtures::{World, name};
 use crate::observed::OwnedSecret;
 use crate::plan::known::inventory::Inventory;
@@ -122,4 +123,39 @@ fn a_new_token_is_disruptive_even_if_the_system_stays_the_same() {
         ..StagedRevision::default()
     });
     assert!(!machine.keeps_its_system());
+}
+
+#[test]
+fn a_rollback_returns_the_old_token_only_if_the_cluster_still_has_it() {
+    for in_cluster in ["one", "two"] {
+        let mut world = converged();
+        world.fill_secret(TOKEN, "two");
+        push(&mut world, "b");
+        world.step();
+        world.apply_all();
+        assert_eq!(action_names(&world), ["update cp-01"]);
+        world.step();
+        world.observed.secrets.token = Some(TokenId::of("two"));
+        let host = Inspection {
+            token: Some(TokenId::of(in_cluster)),
+            ..Inspection::default()
+        };
+        world.observed.inspections.insert(name("cp-02"), Ok(host));
+        world.report_not_ready("cp-01", "ActivationFailed", "exit status 4");
+        world.step();
+        assert_eq!(world.configuration("cp-01").spec.reference, "a".repeat(40));
+        assert_eq!(
+            names(&mut world, "cp-01"),
+            format!("{TOKEN}.home.{in_cluster}")
+        );
+    }
+}
+
+#[test]
+fn a_restored_token_is_reported_with_the_command_that_replaces_it() {
+    let mut world = converged();
+    world.observed.secrets.is_token_restored = true;
+    let (_, reason, message) = condition(&world, kind::SECRETS_PROTECTED);
+    assert_eq!(reason, "JoinTokenRestored");
+    assert!(message.ends_with("`nico rotate-token home`"), "{message}");
 }

@@ -63,6 +63,7 @@ impl World {
         system: System,
     ) -> Result<Reason, String> {
         let (number, now, machine) = (system.cluster, self.now, &machine_of(configuration));
+        self.check_cluster_data(configuration, &system)?;
         let host = &self.hosts[machine];
         let fails = [Quality::DoesNotActivate, Quality::FailsAfterJoining]
             .iter()

@@ -28,6 +28,7 @@ const FAILURES: [ClusterReason; 3] = [
 impl World {
     /// Runs every controller once, and then advances the time.
     pub(crate) fn round(&mut self, seconds: i64) -> Result<(), String> {
+        self.approve_settings();
         let events = [
             Event::OperateAll,
             Event::ApplyAll,
@@ -137,6 +138,7 @@ impl World {
                 self.commits.push(Commit {
                     quality: Quality::Good,
                     minor,
+                    setting: self.commits[cluster.head].setting,
                 });
                 self.clusters[number].head = self.commits.len() - 1;
                 self.clusters[number].may_get_fix = false;

@@ -281,7 +281,13 @@ impl World {
         let minor = self.commits[head].minor;
         let minor = minor + u32::from(quality == Quality::Upgrade);
         let quality = quality.among(self.hosts.len());
-        self.commits.push(Commit { quality, minor });
+        // Every fifth commit, good or bad, also changes the critical setting.
+        let setting = self.commits[head].setting + usize::from(self.commits.len() % 5 == 4);
+        self.commits.push(Commit {
+            quality,
+            minor,
+            setting,
+        });
         self.cluster(number).head = self.commits.len() - 1;
     }
 }

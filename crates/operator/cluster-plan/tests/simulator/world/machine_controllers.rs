@@ -138,7 +138,10 @@ impl World {
             let status = configuration.status.get_or_insert_default();
             status.system_path = was_applied.then(String::new);
             status.staged = Some(StagedSystem {
-                configuration_hash: None,
+                settings: Vec::from_iter(
+                    host.system_of(number)
+                        .and_then(|it| super::settings::change(it, commit)),
+                ),
                 commit: spec.reference.clone(),
                 system_path: String::new(),
                 kubernetes_version: Some(format!("1.{}.0", commit.minor)),

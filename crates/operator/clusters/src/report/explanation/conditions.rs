@@ -204,6 +204,7 @@ fn notice(subject: &Subject<'_>, concern: &Concern, of_machines: &[Notice]) -> O
             | Reason::Paused
             | Reason::RemovalNotApproved
             | Reason::Restoring
+            | Reason::SettingNotApproved
             | Reason::Staging
             | Reason::Updating
             | Reason::WaitingForConfigurations

@@ -27,6 +27,26 @@ pub(super) fn restore(subject: &Subject<'_>) -> Option<Notice> {
     })
 }
 
+/// Whether none of several members works. The Nodes are then as they were last seen, and a server that fails may only
+/// miss the others.
+pub(super) fn has_no_leader(subject: &Subject<'_>) -> bool {
+    let (report, etcd) = (subject.report, subject.report.etcd.as_ref());
+    // With two members, every restart costs the quorum.
+    report.running().is_some()
+        && etcd.is_some_and(|it| it.members.len() > 2 && it.members.iter().all(|it| !it.healthy))
+}
+
+/// The first minute without a leader, before the quorum counts as lost.
+pub(super) fn no_leader(subject: &Subject<'_>) -> Option<Notice> {
+    has_no_leader(subject).then(|| Notice {
+        level: Level::Warning,
+        reason: Reason::EtcdDegraded.to_string(),
+        what: "no etcd member reports a leader".to_owned(),
+        next_step: "Check the control plane nodes, and the network between them.".to_owned(),
+        ..Notice::default()
+    })
+}
+
 /// The control plane nodes that have not joined since a restore.
 pub(super) fn missing_members(subject: &Subject<'_>) -> Option<Notice> {
     let report = subject.report;
@@ -39,11 +59,21 @@ pub(super) fn missing_members(subject: &Subject<'_>) -> Option<Notice> {
             .blockers
             .iter()
             .filter(|it| it.machine.as_ref() == Some(name));
+        let mut servers = subject.cluster.status.iter().flat_map(|it| &it.api_servers);
+        let error = servers
+            .find(|it| it.machine == *name && !it.ready)
+            .and_then(|it| it.message.as_ref());
         let why = match (
             unreachable(machine),
             blockers.min_by_key(|it| it.change != Change::Join),
         ) {
             (Some(_), _) => format!("{name} is unreachable over SSH"),
+            (None, blocker)
+                if let Some(error) = error
+                    && (mark.is_stale || blocker.is_none()) =>
+            {
+                format!("{name} has not joined yet: {error}")
+            }
             _ if mark.is_stale => format!("{name} is being emptied"),
             (None, Some(blocker)) => Cause::of(&blocker.message).headline,
             (None, None) => format!("{name} has not joined yet"),

@@ -7,7 +7,7 @@ use nico_api::nixos_configuration::Reboot;
 use nico_api::reason::{BlockerClass, ClusterReason, MachineReason};
 
 use super::grouping::{Group, group};
-use super::{Subject, listed, remediation};
+use super::{Subject, etcd, listed, remediation};
 use crate::report::cause::Cause;
 use crate::report::lane::{Lane, Stage};
 use crate::report::machine_state::{MachineState, unreachable};
@@ -37,7 +37,15 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
     let mut groups = group(subject, down, PartialEq::eq);
     // The others may only fail for lack of these.
     groups.sort_by_key(|it| !matches!(it.members[0].1, Fault::Unreachable(_)));
-    groups.into_iter().map(|it| notice(subject, it)).collect()
+    let outage = etcd::no_leader(subject);
+    groups.retain(|it| {
+        outage.is_none() || matches!(it.members[0].1, Fault::Unreachable(_) | Fault::Off)
+    });
+    groups
+        .into_iter()
+        .map(|it| notice(subject, it))
+        .chain(outage)
+        .collect()
 }
 
 fn fault<'a>(subject: &Subject<'a>, lane: &Lane<'_>) -> Option<(Fault<'a>, &'a str)> {

@@ -2,8 +2,10 @@
 
 use nico_api::explanation::{Level, Notice};
 use nico_api::reason::ClusterReason as Reason;
+use nico_api::settings::SettingChange;
 
 use super::{Subject, listed};
+use crate::report::text::short;
 
 /// The notice that makes all others irrelevant, because this server does not act on the cluster.
 pub(super) fn other_server(subject: &Subject<'_>) -> Option<Notice> {
@@ -27,7 +29,39 @@ pub(super) fn other_server(subject: &Subject<'_>) -> Option<Notice> {
 }
 
 pub(super) fn notices(subject: &Subject<'_>) -> impl Iterator<Item = Notice> {
-    deletion(subject).into_iter().chain(removals(subject))
+    deletion(subject)
+        .into_iter()
+        .chain(removals(subject))
+        .chain(settings(subject))
+}
+
+fn settings(subject: &Subject<'_>) -> Option<Notice> {
+    let concern = subject.concern(Reason::SettingNotApproved)?;
+    let changes = &subject
+        .cluster
+        .status
+        .as_ref()?
+        .critical_settings
+        .as_ref()?
+        .changes;
+    let commit = subject.report.target()?;
+    let explain = |it: &SettingChange| format!("{}. {}", it.summary, it.warnings().join(" "));
+    Some(Notice {
+        level: Level::Warning,
+        reason: concern.reason.clone(),
+        what: format!(
+            "commit {} changes a critical setting, and waits for approval",
+            short(commit)
+        ),
+        cause: Vec::from_iter(changes.iter().map(explain)).join(" "),
+        commit: Some(commit.to_owned()),
+        next_step: format!(
+            "Revert the change, or prepare the cluster and run {}.",
+            subject.cluster.command("approve")
+        ),
+        since: Some(concern.since.clone()),
+        ..Notice::default()
+    })
 }
 
 fn deletion(subject: &Subject<'_>) -> Option<Notice> {

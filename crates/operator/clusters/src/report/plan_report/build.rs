@@ -106,7 +106,7 @@ fn state_of(assessment: &Assessment) -> PlanState {
             is_drain_blocked: true,
         } => PlanState::DrainBlocked,
         State::Leaving { .. } => PlanState::Leaving,
-        State::AwaitingApproval => PlanState::AwaitingApproval,
+        State::AwaitingApproval | State::SettingNotApproved => PlanState::AwaitingApproval,
         State::Paused => PlanState::Paused,
         State::Failed { .. } => PlanState::Failed,
         State::Refused(_) => PlanState::Refused,

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use nico_api::names::StorePath;
 use nico_api::node_change::NodeChange;
+use nico_api::node_change::health_check::Effect;
 use nico_ssh::Session;
 
 use super::copying::Copied;
@@ -30,6 +31,9 @@ impl Run<'_> {
         copied: Copied,
         system: &StorePath,
     ) -> Result<(), StepError> {
+        if NodeChange::without_previous(self.configuration).has(Effect::KeepsToken) {
+            host::cluster::keep_token(&copied.session, system, copied.files.as_deref()).await?;
+        }
         let name = self.name();
         let activation = Activation {
             files: copied.files.as_deref(),
@@ -42,6 +46,12 @@ impl Run<'_> {
         self.check_state(&state)
     }
 
+    /// Whether the host returns to its previous system by itself after a failure.
+    pub(super) fn may_roll_back(&self) -> bool {
+        self.attempt.desired.request.rollback
+            && !NodeChange::without_previous(self.configuration).has(Effect::Irreversible)
+    }
+
     pub(super) fn activation<'a>(&self, attempt: &'a str, system: &'a StorePath) -> Activation<'a> {
         let request = &self.attempt.desired.request;
         let record = NodeChange::without_previous(self.configuration);
@@ -51,7 +61,7 @@ impl Run<'_> {
             attempt,
             system,
             action: request.action,
-            confirm_timeout: request.rollback.then_some(request.confirm_timeout),
+            confirm_timeout: self.may_roll_back().then_some(request.confirm_timeout),
             timeout,
             switch_timeout: record
                 .activation_timeout

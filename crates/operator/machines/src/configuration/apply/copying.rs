@@ -2,9 +2,12 @@
 
 use kube::ResourceExt;
 use nico_api::condition;
+use nico_api::labels::ROLE;
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::StagedSystem;
 use nico_api::nixos_configuration::conditions::ACTIVATED;
+use nico_api::node_change::NodeChange;
+use nico_api::node_change::health_check::Effect;
 use nico_runtime::events::{Event, EventKind};
 use nico_ssh::{ConnectError, Session};
 
@@ -36,18 +39,23 @@ impl Run<'_> {
     ) -> Result<StagedSystem, StepError> {
         let (nix, system) = (&self.reconciler.nix, &built.system);
         let (unchanged, mut differences) = (self.attempt.changes_nothing(system), None);
+        let mut settings = vec![];
         if !unchanged {
             let session = self.connect().await?;
             let state = host::inspect(&session).await?;
             self.copy_checked(built, &state, &session, workspace)
                 .await?;
             differences = host::differences(&session, system).await;
+            if self.attempt.machine.label(ROLE) == Some("control-plane") {
+                settings = host::cluster::changed_settings(&session, system).await?;
+            }
             self.keep(session);
             self.reconciler.staged.remember(self.configuration, built);
         }
         Ok(StagedSystem {
             unchanged,
             differences,
+            settings,
             commit: self.attempt.desired.commit.to_string(),
             system_path: system.to_string(),
             configuration_hash: Some(self.attempt.desired.configuration_hash.clone()),
@@ -95,6 +103,13 @@ impl Run<'_> {
         workspace: &Workspace,
     ) -> Result<Option<(Session, HostState)>, StepError> {
         let session = self.connect().await?;
+        let change = NodeChange::without_previous(self.configuration);
+        if let Some(since) = change
+            .changing_since
+            .filter(|_| change.has(Effect::Restart) && change.failure.is_none())
+        {
+            host::cluster::request_restart(&session, &since.to_string()).await?;
+        }
         let mut state = self.inspect_with_token(&session).await?;
         if let Some(earlier) = state
             .record

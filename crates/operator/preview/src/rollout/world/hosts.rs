@@ -62,6 +62,7 @@ impl World<'_> {
         } else if spec.hold {
             status.staged = Some(StagedSystem {
                 differences: expected.differences.clone(),
+                settings: expected.settings.clone(),
                 commit: spec.reference.clone(),
                 system_path: system_path.clone(),
                 kubernetes_version: expected.to.clone(),

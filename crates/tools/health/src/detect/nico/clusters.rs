@@ -96,6 +96,7 @@ pub(super) fn is_reported(notice: &Notice) -> bool {
         Reason::ClusterNotHealthy,
         Reason::GateClosed,
         Reason::RemovalNotApproved,
+        Reason::SettingNotApproved,
         Reason::InvalidSpec,
         Reason::CertificatesExpiring,
     ];

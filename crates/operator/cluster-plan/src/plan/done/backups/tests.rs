@@ -138,3 +138,12 @@ fn the_inspection_of_a_host_with_stale_data_counts_for_nothing() {
     let inventory = Inventory::of(&world.observed);
     assert!(inventory.get(&name("cp-01")).inspection.unwrap().is_err());
 }
+
+#[test]
+fn the_backup_of_a_deleted_cluster_is_not_the_last_one_of_its_successor() {
+    let mut world = world(&[(Succeeded, 50)]);
+    assert!(world.plan().status.last_backup.is_some());
+    world.observed.cluster.metadata.creation_timestamp = Some(Time(at(NOW - 10)));
+    assert_eq!(world.plan().status.last_backup, None);
+    assert_eq!(condition_of(&world, "BackedUp").0, "NoBackupYet");
+}

@@ -9,7 +9,7 @@ use kube::ResourceExt;
 use nico_api::kubernetes_cluster::Change;
 use nico_api::machine_operation::OperationType;
 use nico_api::names::MachineName;
-use nico_api::node_change::health_check::HealthCheck;
+use nico_api::node_change::health_check::{Effect, HealthCheck};
 use nico_api::node_change::{Durations, Failure, NodeChange};
 use nico_api::remediation::{Record, Step};
 use nico_api::{NixosConfiguration, NixosConfigurationSpec, labels};
@@ -21,6 +21,7 @@ use crate::plan::done::requests::{join, member_removal, repair, restart};
 use crate::plan::known::inventory::{Inventory, MachineView};
 use crate::plan::known::place::role_of;
 use crate::plan::known::progress::has_run;
+use crate::plan::known::token;
 use crate::plan::permitted::blocker::{Blocked, Blocker};
 use crate::plan::permitted::disruption::Permit;
 use crate::role::Role;
@@ -132,7 +133,7 @@ impl Conversion<'_> {
                 Action::StageConfiguration(self.write(self.desired(true)?, record)?)
             }
             Move::Activate(check, _) => {
-                let record = NodeChange {
+                let mut record = NodeChange {
                     changing_since: Some(self.now),
                     health_check: check.clone(),
                     ..self.record()?
@@ -146,6 +147,14 @@ impl Conversion<'_> {
                     },
                     desired => desired?,
                 };
+                let copy_in = |spec| token::copy_in(inventory.observed, spec);
+                let accepted = token::accepted_copy(inventory.observed);
+                if accepted.is_some()
+                    && copy_in(&spec) == accepted
+                    && record.previous.as_deref().and_then(copy_in) != accepted
+                {
+                    record.health_check.effects.insert(Effect::KeepsToken);
+                }
                 Action::UpdateConfiguration(self.write(spec, record)?)
             }
             Move::Renew(_) => Action::RenewPermit(self.write(self.current()?, self.record()?)?),
@@ -164,8 +173,10 @@ impl Conversion<'_> {
                     ..
                 } = self.record()?;
                 // A node that was compared may still be blamed.
-                let previous =
-                    previous.filter(|_| health_check.before.is_some() && failure.is_none());
+                let is_reversible = !health_check.effects.contains(&Effect::Irreversible);
+                let previous = previous.filter(|_| {
+                    health_check.before.is_some() && failure.is_none() && is_reversible
+                });
                 Action::CompleteUpdate(self.write(
                     self.current()?,
                     NodeChange {
@@ -266,7 +277,13 @@ impl Conversion<'_> {
     }
 
     fn roll_back(&self, failure: &Failure) -> Result<Action, Blocker> {
-        let (previous, current, record) = (self.previous()?, self.current()?, self.record()?);
+        let (mut previous, current, record) = (self.previous()?, self.current()?, self.record()?);
+        // The token belongs to the cluster's data, which is not rolled back.
+        let observed = self.inventory.observed;
+        let kept = token::copy_in(observed, &current).filter(|_| record.has(Effect::KeepsToken));
+        if let Some(copy) = token::accepted_copy(observed).or(kept) {
+            token::replace(observed, &mut previous, copy);
+        }
         // The repair of drift activates the same revision again, so there is nothing to return to.
         if is_same_revision(&previous, &current) && !current.hold {
             let step = &Move::RecordFailure(failure.clone());

@@ -79,7 +79,7 @@ pub(super) fn of_superseded(input: &RolloutInput<'_>, node: &RolloutNode<'_>) ->
     let is_stranded = !input.is_resolved
         && matches!(node.stage, Stage::Staging | Stage::Staged)
         && machine.awaits_health_check();
-    let may_undo = record.previous.is_some()
+    let may_undo = machine.can_roll_back()
         && !machine.has_drifted
         && !input.paused
         && input.strategy.on_failure == FailurePolicy::RollBackNode;

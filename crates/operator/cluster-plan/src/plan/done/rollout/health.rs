@@ -4,13 +4,13 @@ use nico_api::node_change::health_check::{HealthCheck, Phase, Sample};
 
 use crate::action::Action;
 use crate::observed::Workload;
-use crate::plan::known::baseline;
 use crate::plan::known::disruptive_operation::Operation;
 use crate::plan::known::etcd::Peer;
 use crate::plan::known::host::ControlPlane::Unchecked;
 use crate::plan::known::readiness::ConfigurationState::{Applied, Staged};
 use crate::plan::known::readiness::MachineState;
 use crate::plan::known::version::Version;
+use crate::plan::known::{baseline, settings};
 use crate::plan::permitted::{gates, harmless};
 
 use super::{Move, Planner};
@@ -22,7 +22,10 @@ use crate::plan::permitted::input::RolloutInput;
 pub(super) fn check_for(input: &RolloutInput<'_>, machine: &MachineState) -> HealthCheck {
     // If the configuration was lost during this rollout, so was any record that its update had failed.
     let may_have_failed = input.is_new_revision && machine.record.previous.is_none();
-    let mut check = HealthCheck::default();
+    let mut check = HealthCheck {
+        effects: settings::effects(machine),
+        ..HealthCheck::default()
+    };
     if machine.keeps_its_system() && machine.facts.is_serving() && !may_have_failed {
         check.phase = Phase::Passed;
         // A commit that changes nothing does not end the check of the previous one.

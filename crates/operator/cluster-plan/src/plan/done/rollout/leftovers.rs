@@ -1,5 +1,6 @@
 //! Deletes the Node and the node password that a machine had before it was reinstalled, or before its first
-//! activation was rolled back. k3s refuses the machine while they exist.
+//! activation was rolled back. k3s refuses the machine while they exist. Also deletes the Node of a controller that no
+//! longer runs a kubelet.
 
 use nico_distribution::Distribution;
 
@@ -26,6 +27,8 @@ pub(super) fn delete(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
     };
     if let Some(cause) = cause.filter(|_| machine.facts.is_down()) {
         departure::forget_node(planner, machine, cause);
+    } else if planner.cluster.has_unused_node(machine) {
+        departure::forget_node(planner, machine, NodeRemoval::NoKubelet);
     }
     if let Some(suffix) = (input.distribution).and_then(Distribution::node_password_suffix)
         && machine.observed_node.is_none()

@@ -167,7 +167,7 @@ fn verify(planner: &mut Planner<'_>, task: Task<'_>) {
 
 fn finish(planner: &mut Planner<'_>, task: Task<'_>) {
     match task {
-        Update(machine) => planner.push(machine, Move::Complete),
+        Update(machine) => update::finish(planner, machine),
         // The operation stays, as the record of the outcome.
         Restart(..) | Running(..) | Taint(..) => {}
         Removal(machine) => departure::release(planner, machine),

@@ -39,6 +39,8 @@ pub enum State {
     Paused,
     /// No change starts, because a removal waits for a user.
     AwaitingApproval,
+    /// No update starts, because a critical setting waits for a user.
+    SettingNotApproved,
     /// The update of a machine failed.
     Failed {
         /// The machine.
@@ -87,6 +89,8 @@ pub(super) fn of(
         && is_unhealthy;
     if let Some(Err(refusal)) = order {
         State::Refused(refusal.to_string())
+    } else if reasons(Change::Update).any(|it| it == BlockerReason::SettingNotApproved) {
+        State::SettingNotApproved
     } else if is_drain_blocked(Change::Update) {
         State::DrainBlocked
     } else if waits_after_drain {

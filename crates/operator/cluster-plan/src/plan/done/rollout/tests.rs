@@ -113,6 +113,7 @@ pub(in crate::plan) fn member(line: &str) -> MachineState {
         has_drifted: state == "drifted",
         references_secret_directly: false,
         has_old_token: false,
+        has_old_settings: false,
         runs_desired: false,
         runs_commit: matches!(
             state,
@@ -366,8 +367,9 @@ impl Case {
             is_new_revision: false,
             order_so_far: None,
             rollback: None,
-            removal_backup: None,
+            removal_backup: self.awaited_backup,
             pending_removals: &[],
+            settings_blocker: None,
             paused: self.paused,
             closed_window: self.closed_window.as_ref(),
             now: at(NOW),

@@ -50,6 +50,14 @@ pub(super) fn start(planner: &mut Planner<'_>) -> Option<Result<Order, VersionCh
         input.rollback,
     );
     if let Ok(order) = &order {
+        if let Some(blocker) = input.unapproved_settings() {
+            planner.blocked.push(Blocked {
+                machine: None,
+                change: Change::Update,
+                blocker,
+            });
+            return Some(Ok(order.clone()));
+        }
         if record_unchanged(planner) {
             return Some(Ok(order.clone()));
         }

@@ -1,6 +1,7 @@
 //! Advances the update of a machine that has its turn: drain, activation, and completion or rollback.
 
 use nico_api::kubernetes_cluster::{Change, FailurePolicy};
+use nico_api::node_change::health_check::Effect;
 use nico_api::node_change::{FailedStep, Phase};
 
 use super::phases::Task;
@@ -65,6 +66,25 @@ pub(super) fn stops_drain(planner: &mut Planner<'_>, machine: &MachineState) -> 
         .is_some()
 }
 
+/// Completes an update. Its record ends with it, so the workers first note that they have to restart for it.
+pub(super) fn finish(planner: &mut Planner<'_>, machine: &MachineState) {
+    let is_unaware = |it: &RolloutNode<'_>| {
+        it.machine.has_old_settings && !it.machine.record.has(Effect::Restart)
+    };
+    let outdates = machine.record.has(Effect::OutdatesWorkers);
+    let workers = planner.cluster.that(|it| outdates && is_unaware(it));
+    if workers.is_empty() {
+        planner.push(machine, Move::Complete);
+    }
+    for worker in workers {
+        let mut check = worker.record.health_check.clone();
+        check.effects.insert(Effect::Restart);
+        if !planner.has_move(worker) {
+            planner.push(worker, Move::RecordHealth(check));
+        }
+    }
+}
+
 /// Rolls back an update that has failed, or only records its failure.
 pub(super) fn undo(planner: &mut Planner<'_>, machine: &MachineState) {
     let input = planner.cluster.input;
@@ -83,7 +103,7 @@ pub(super) fn undo(planner: &mut Planner<'_>, machine: &MachineState) {
         return;
     };
     match input.strategy.on_failure {
-        FailurePolicy::RollBackNode if machine.record.previous.is_some() => {
+        FailurePolicy::RollBackNode if machine.can_roll_back() => {
             let permit = planner.permit(machine, Change::Update, Disruption::RollBack(machine));
             planner.push(machine, Move::RollBack(failure, permit));
         }

@@ -69,9 +69,9 @@ impl Report<'_> {
     }
 
     fn kubernetes_version(&self) -> Option<String> {
-        let versions = self.members(Role::ControlPlane).filter_map(|member| {
-            Version::read(member.observed_node.as_ref()?.kubelet_version.as_deref()?)
-        });
+        let versions = self
+            .members(Role::ControlPlane)
+            .filter_map(|member| Version::read(member.kubernetes_version()?));
         versions.max().map(|version| version.to_string())
     }
 }

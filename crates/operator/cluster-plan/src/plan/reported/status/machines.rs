@@ -21,7 +21,14 @@ impl Report<'_> {
         // A host that etcd does not list may run the API server of another cluster.
         let is_member = self.inventory.etcd.is_none() || member.facts.is_member == Truth::Yes;
         let serves_api = member.host.control_plane.serves_api() && is_member;
-        member.is_ready() && (!self.observed.has_stale_nodes(self.now) || serves_api)
+        self.is_ready(member) && (!self.observed.has_stale_nodes(self.now) || serves_api)
+    }
+
+    /// Whether a machine was ready when it was last seen. No worker can be before a control plane node is.
+    fn is_ready(&self, member: &MachineState) -> bool {
+        member.is_ready()
+            && (member.node != NodeState::NotQueried
+                || self.members(Role::ControlPlane).any(MachineState::is_ready))
     }
 
     /// The machine's name and the reason why it is not ready; `None` if it is ready.
@@ -112,7 +119,7 @@ impl Report<'_> {
             return lost;
         }
         let members: Vec<&MachineState> = self.members(role).collect();
-        let ready = members.iter().filter(|member| member.is_ready()).count();
+        let ready = members.iter().filter(|it| self.is_ready(it)).count();
         let known = members.iter().filter(|it| self.counts_as_ready(it)).count();
         let count = format!(
             "{known} of {} {} are ready",
@@ -130,6 +137,9 @@ impl Report<'_> {
             .iter()
             .filter_map(|member| self.waits_for(member))
             .collect();
+        if members.iter().any(|it| it.is_ready() && !self.is_ready(it)) {
+            waiting.push("no control plane node is ready yet".to_owned());
+        }
         if self.observed.has_stale_nodes(self.now) {
             waiting.extend(self.observed.workload.uncertainty(self.now));
         }

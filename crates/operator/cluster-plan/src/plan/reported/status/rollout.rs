@@ -50,6 +50,7 @@ impl Report<'_> {
             | State::Leaving {
                 is_drain_blocked: true,
             } => (true, Reason::DrainBlocked, rollout.message),
+            State::SettingNotApproved => (false, Reason::SettingNotApproved, rollout.message),
             State::Paused => (false, Reason::Paused, rollout.message),
             State::Failed { .. } => (false, Reason::NodeFailed, rollout.message),
             State::Refused(_) => (false, Reason::VersionChangeRefused, rollout.message),
@@ -162,6 +163,7 @@ fn rollout_message(step: &RolloutPlan) -> String {
         State::Leaving { .. }
         | State::Paused
         | State::AwaitingApproval
+        | State::SettingNotApproved
         | State::OutsideWindow
         | State::GateClosed => vec![],
         State::Failed { machine, failure } => {

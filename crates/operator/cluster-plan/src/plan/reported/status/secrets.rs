@@ -13,6 +13,13 @@ use crate::secrets::{Exposure, ROTATION_ADVICE};
 impl Report<'_> {
     pub(super) fn secrets_protected(&self) -> ConditionState {
         let cluster = &self.observed.cluster;
+        if self.observed.secrets.is_token_restored {
+            let message = format!(
+                "a restore has made an earlier join token valid again; replace it with {}",
+                cluster.command("rotate-token")
+            );
+            return ConditionState::new(false, Reason::JoinTokenRestored, message);
+        }
         if let Some(exposure) = Exposure::of(&cluster.spec) {
             return ConditionState::new(false, exposure.reason(), exposure.to_string());
         }

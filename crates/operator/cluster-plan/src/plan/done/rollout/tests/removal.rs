@@ -201,3 +201,35 @@ fn only_a_serving_node_waits_for_its_reset_system_and_only_before_its_drain() {
         assert_eq!(case.moves().concat(), expected, "{line}");
     }
 }
+
+#[test]
+fn a_k0s_controller_loses_its_node_once_it_has_been_updated_to_run_no_kubelet() {
+    for (state, is_deleted) in [
+        ("cp-01 activated ready", false),
+        ("cp-01 current ready", true),
+    ] {
+        let mut case = Case::of(&[state]).observed(Distribution::K0s, &[("cp-01", Healthy)]);
+        case.members[0].host.is_nodeless = true;
+        assert_eq!(
+            case.moves().contains(&"delete node of cp-01".to_owned()),
+            is_deleted,
+            "{state}"
+        );
+    }
+}
+
+#[test]
+fn a_control_plane_whose_api_server_works_leaves_only_after_a_backup() {
+    for (api_server, waits) in [
+        (ApiServer::Ready, true),
+        (ApiServer::NotReady(String::new()), false),
+    ] {
+        let members = ["cp-01", "cp-02", "cp-03"].map(|it| (it, Healthy));
+        let mut case = Case::of(&["cp-01 current ready", "cp-02 current ready"])
+            .leaving(&["cp-03 current down"])
+            .observed(Distribution::K0s, &members);
+        case.host("cp-03").api_server = api_server;
+        case.awaited_backup = Some("etcd is being backed up first");
+        assert_eq!(case.waits_for().contains("backed up"), waits);
+    }
+}

@@ -1,0 +1,60 @@
+//! Reads the settings of two systems, and the token of a server.
+
+use nico_distribution::{Distribution, Inspection, TokenId, script, settings};
+
+use crate::host::Host;
+
+#[test]
+fn each_system_is_read_with_its_own_files_and_those_of_the_host() {
+    let host = Host::empty();
+    let (unit, drop_ins) = (
+        "etc/systemd/system/k3s.service",
+        "etc/rancher/k3s/config.yaml.d",
+    );
+    host.write(
+        &format!("/run/current-system/{unit}"),
+        "ExecStart=k3s server",
+    );
+    for directory in ["/run/current-system", ""] {
+        host.write(
+            &format!("{directory}/{drop_ins}/removed.yaml"),
+            "secrets-encryption: true",
+        );
+    }
+    host.write(&format!("/{drop_ins}/by-hand.yaml"), "cluster-domain: home");
+    host.write(
+        &format!("/nix/store/new/{unit}"),
+        "ExecStart=/nix/store/start",
+    );
+    host.write(
+        "/nix/store/start",
+        "exec k3s server \\\n --cluster-domain=home --flannel-backend none",
+    );
+    let changes = settings::changes_in(&host.succeeds(&script::read_settings("/nix/store/new")));
+    assert_eq!(
+        Vec::from_iter(changes.iter().map(|it| &it.summary)),
+        [
+            "secrets-encryption changes from true to false",
+            "flannel-backend changes from vxlan to none"
+        ]
+    );
+}
+
+#[test]
+fn a_server_that_is_down_identifies_its_token_without_printing_it() {
+    let host = Host::with_unit(Distribution::K3s);
+    host.write(
+        "/var/lib/rancher/k3s/server/token",
+        "K10abc::server:secret\n",
+    );
+    host.fake("journalctl", r#"echo 'time="1" level=fatal msg="cannot use K10abc::server:secret at sql://me:secret@db"'"#);
+    let output = host.succeeds(&script::inspect());
+    assert!(
+        output.contains("not-ready cannot use ...") && !output.contains("secret"),
+        "{output}"
+    );
+    assert_eq!(
+        Inspection::parse(&output).unwrap().token,
+        Some(TokenId::of("secret"))
+    );
+}

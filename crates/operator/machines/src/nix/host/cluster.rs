@@ -1,0 +1,43 @@
+//! The steps before an activation that concern the host's cluster.
+
+use nico_api::names::StorePath;
+use nico_api::settings::SettingChange;
+use nico_distribution::{Distribution, script, settings};
+use nico_process::Redactor;
+use nico_ssh::Session;
+
+use super::{COMMAND_TIMEOUT, HostError, run, run_script};
+
+/// Returns the cluster-wide settings in which a system on the host differs from the running one.
+pub(crate) async fn changed_settings(
+    session: &Session,
+    system: &StorePath,
+) -> Result<Vec<SettingChange>, HostError> {
+    let (task, redactor) = ("read the settings of Kubernetes", Redactor::default());
+    let script = script::read_settings(system.as_str());
+    let stdout = run_script(session, task, &script, &[], COMMAND_TIMEOUT, &redactor).await?;
+    Ok(settings::changes_in(&stdout))
+}
+
+/// Lets the next activation restart Kubernetes, unless that has been requested for this `change` before.
+pub(crate) async fn request_restart(session: &Session, change: &str) -> Result<(), HostError> {
+    let units = [Distribution::K3s, Distribution::Rke2, Distribution::K0s].map(Distribution::units);
+    let arguments = [vec!["outdate", change], units.concat()].concat();
+    let (task, redactor) = ("request a restart of Kubernetes", Redactor::default());
+    run(session, task, &arguments, COMMAND_TIMEOUT, &redactor)
+        .await
+        .map(drop)
+}
+
+/// Gives the running system the join token that comes with `system` or its `files`.
+pub(crate) async fn keep_token(
+    session: &Session,
+    system: &StorePath,
+    files: Option<&str>,
+) -> Result<(), HostError> {
+    let arguments = ["keep_token", system.as_str(), files.unwrap_or_default()];
+    let (task, redactor) = ("replace the join token", Redactor::default());
+    run(session, task, &arguments, COMMAND_TIMEOUT, &redactor)
+        .await
+        .map(drop)
+}
