@@ -105,6 +105,7 @@ in
     path = [
       k0s
       pkgs.kmod
+      pkgs.procps
       pkgs.util-linux
     ];
     restartTriggers = lib.optional isController clusterConfig;

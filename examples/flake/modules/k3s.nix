@@ -15,6 +15,8 @@ let
     usesIPv6
     withoutZone
     ;
+  # `nico init` writes this file only for a new flake, because a running cluster has to be prepared.
+  encryptsSecrets = builtins.pathExists ../encrypt-secrets.nix && import ../encrypt-secrets.nix;
 in
 {
   services.k3s = {
@@ -42,6 +44,7 @@ in
       )
       # Without it, Pods reach nothing outside the cluster.
       ++ lib.optional usesIPv6 "--flannel-ipv6-masq"
+      ++ lib.optional encryptsSecrets "--secrets-encryption"
     );
   };
 

@@ -53,6 +53,10 @@ fn an_upgrade_prints_its_diff_and_fails_until_conflicts_are_resolved() {
     let (code, diff, stderr) = init(root, &["flake", "--upgrade"]);
     assert_eq!((code, diff.as_str()), (0, ""), "{stderr}");
     assert!(stderr.contains("up to date"), "{stderr}");
+    assert!(
+        !flake.join("encrypt-secrets.nix").exists(),
+        "the cluster may be running"
+    );
 
     // These would otherwise create a repository, or ignore an option.
     for arguments in [

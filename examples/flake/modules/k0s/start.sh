@@ -16,4 +16,23 @@ else
     [ $status = 1 ] || exit 1
 fi
 
-[ "${1-}" = --check ] || exec k0s "$(cat /etc/k0s/role)" "$@"
+[ "${1-}" != --check ] || exit 0
+
+# k0s unpacks a program again only if its size differs, or the date of k0s, which the Nix store fixes.
+release=$(readlink -f "$(command -v k0s)")
+if [ "$(readlink /var/lib/k0s/unpacked-from)" != "$release" ]; then
+    rm -f /var/lib/k0s/bin/*
+    mkdir -p /var/lib/k0s
+    ln -sfn "$release" /var/lib/k0s/unpacked-from
+fi
+
+# Containers outlive their kubelet. On a controller that no longer has one, nothing else would stop them.
+if [ -e /etc/nico/kubernetes/no-node ]; then
+    for shim in $(pgrep --full '^[^ ]*containerd-shim[^ ]* -namespace k8s[.]io '); do
+        for process in $(pgrep --parent "$shim") "$shim"; do
+            kill -KILL "$process" 2>/dev/null || true
+        done
+    done
+fi
+
+exec k0s "$(cat /etc/k0s/role)" "$@"

@@ -22,6 +22,12 @@ pub const NIXPKGS: &str = "github:NixOS/nixpkgs/nixos-26.05";
 /// The flake reference of the `disko` input in `examples/flake`.
 pub const DISKO: &str = "github:nix-community/disko";
 
+const ENCRYPT_SECRETS: &str = "\
+# Whether k3s encrypts Secrets in etcd. Before you change this for a running cluster, read
+# \"Critical settings\" in NICO's manual.
+true
+";
+
 /// The number of hosts that are surveyed concurrently.
 const CONCURRENCY: usize = 16;
 
@@ -51,6 +57,10 @@ pub(super) async fn generate(
         .into_iter()
         .map(with_inputs)
         .collect();
+    // The flake may be that of a running cluster, so this file is no part of the template, which upgrades merge.
+    if files.contains_key("modules/k3s.nix") && !directory.join("flake.nix").exists() {
+        files.insert("encrypt-secrets.nix".to_owned(), ENCRYPT_SECRETS.to_owned());
+    }
     let has_file = |it: &Machine| {
         directory
             .join(format!("hosts/{}.nix", it.name_any()))
