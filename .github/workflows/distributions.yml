@@ -49,4 +49,4 @@ jobs:
             echo "NICO_E2E_${DISTRIBUTION^^}_PREVIOUS=/mnt/releases/previous/$DISTRIBUTION"
             echo "NICO_E2E_${DISTRIBUTION^^}=/mnt/releases/current/$DISTRIBUTION"
           } >>"$GITHUB_ENV"
-      - run: scripts/test --long --cargo-profile ci --no-capture --ignore-default-filter "distributions::real_$DISTRIBUTION"
+      - run: scripts/test --long --cargo-profile ci --no-capture "distributions::$DISTRIBUTION"

@@ -15,6 +15,7 @@ pub mod needles;
 mod old_kubectl;
 mod one_host;
 mod process;
+pub mod real;
 mod rights;
 mod waiting;
 

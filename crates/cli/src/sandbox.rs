@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use clap::{Args, Subcommand, ValueEnum};
-use nico_sandbox::distribution::Distribution;
+use nico_sandbox::distribution::{Distribution, Release};
 use nico_sandbox::kubeadm::Kubeadm;
 use nico_sandbox::real_k3s::RealK3s;
 use nico_sandbox::{DemoOptions, K3sError, Kubernetes, UpOptions, tools, tutorial};
@@ -28,7 +28,14 @@ enum Command {
     /// Starts six simulated machines and a Git server at the addresses that the tutorial uses. The shell has its
     /// own network, home directory and Nix store, and your browser can reach the web UI of a `nico server` that you
     /// start in it. Everything is removed when the shell exits.
-    Tutorial,
+    Tutorial {
+        /// Run this k3s binary on the machines, instead of the simulation.
+        #[arg(long, value_name = "BINARY")]
+        k3s: Option<PathBuf>,
+        /// Run this k0s binary on the machines, for `nico init --distribution k0s`.
+        #[arg(long, value_name = "BINARY", conflicts_with = "k3s")]
+        k0s: Option<PathBuf>,
+    },
     /// Open another shell in the sandbox of `nico sandbox tutorial`.
     Shell {
         /// ID of the sandbox. Required only if several are running.
@@ -140,7 +147,13 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<()> {
                 k3s: k3s.as_deref().map(real_k3s).transpose()?,
             })
             .await?),
-            Command::Tutorial => Ok(tutorial::run(&this_program()?).await?),
+            Command::Tutorial { k3s, k0s } => {
+                let k3s = k3s.map(|it| release(Distribution::K3s, &it));
+                let real = k3s
+                    .or(k0s.map(|it| release(Distribution::K0s, &it)))
+                    .transpose()?;
+                Ok(tutorial::run_with(&this_program()?, real.as_ref()).await?)
+            }
             Command::Shell { id } => Ok(tutorial::open_shell(id.as_deref())?),
             Command::Up(arguments) => up(&arguments).await,
             Command::Clean => clean(),
@@ -164,6 +177,12 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<()> {
             }
         }
     })
+}
+
+fn release(distribution: Distribution, path: &Path) -> anyhow::Result<Release> {
+    tools::check(tools::FOR_CLUSTERS)?;
+    Release::detect(distribution, path)
+        .with_context(|| format!("cannot run real {distribution} on this host"))
 }
 
 fn real_k3s(path: &Path) -> anyhow::Result<RealK3s> {

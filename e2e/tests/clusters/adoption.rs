@@ -4,7 +4,8 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use nico_api::labels;
-use nico_e2e::{Lab, eventually, nico_binary, reason, skipped};
+use nico_e2e::{Lab, eventually, nico_binary, real, reason, skipped};
+use nico_sandbox::distribution::Distribution;
 use nico_sandbox::flake::SUBDIRECTORY;
 use serde_json::{Value, json};
 use tokio::task::block_in_place;
@@ -234,7 +235,11 @@ async fn a_cluster_formed_by_hand_is_adopted_and_released_without_a_restart() ->
     if skipped() {
         return Ok(());
     }
-    let mut lab = Lab::start(&HOSTS, &[]).await?;
+    let mut lab = Lab::start(&[], &[]).await?;
+    block_in_place(|| {
+        real::or_simulated(Distribution::K3s, lab.stack.sandbox_mut())?;
+        anyhow::Ok(lab.stack.sandbox_mut().add_hosts(&HOSTS)?)
+    })?;
     lab.run(async |lab| {
         form_by_hand(lab).await?;
         let before = (nodes(lab).await?, processes(lab)?);

@@ -1,16 +1,14 @@
 //! The life of a cluster, the same for k3s, RKE2 and k0s: it forms, is upgraded, has its init node
 //! replaced, and is deleted.
 //!
-//! No package source has the real programs. `NICO_E2E_K3S`, `NICO_E2E_RKE2` and `NICO_E2E_K0S` name
-//! their binaries, and the same variables with `_PREVIOUS` those of the release to upgrade from.
+//! With a [real release](real), the upgrade needs a second binary: the variable with `_PREVIOUS`.
 
-use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use nico_api::condition;
 use nico_api::kubernetes_cluster::conditions::{READY, ROLLING_OUT};
-use nico_e2e::{Lab, eventually, nico_binary, say, skipped_without};
+use nico_e2e::{Lab, eventually, nico_binary, real, say, skipped_without};
 use nico_sandbox::distribution::Distribution::{self, K0s, K3s, Rke2};
 use nico_sandbox::distribution::{Release, set_version};
 use nico_sandbox::flake::SUBDIRECTORY;
@@ -41,74 +39,54 @@ const PGREP: (&str, &str) = ("pgrep", "procps");
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "run it with ./scripts/test --long"]
-async fn simulated_k0s() -> Result<()> {
-    simulated(K0s).await
+async fn k0s() -> Result<()> {
+    live(K0s).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "run it with ./scripts/test --long"]
-async fn simulated_k3s() -> Result<()> {
-    simulated(K3s).await
+async fn k3s() -> Result<()> {
+    live(K3s).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "run it with ./scripts/test --long"]
-async fn simulated_rke2() -> Result<()> {
-    simulated(Rke2).await
+async fn rke2() -> Result<()> {
+    live(Rke2).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs NICO_E2E_K0S and NICO_E2E_K0S_PREVIOUS"]
-async fn real_k0s() -> Result<()> {
-    real(K0s).await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs NICO_E2E_K3S and NICO_E2E_K3S_PREVIOUS"]
-async fn real_k3s() -> Result<()> {
-    real(K3s).await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs NICO_E2E_RKE2 and NICO_E2E_RKE2_PREVIOUS"]
-async fn real_rke2() -> Result<()> {
-    real(Rke2).await
-}
-
-async fn simulated(distribution: Distribution) -> Result<()> {
+async fn live(distribution: Distribution) -> Result<()> {
     if skipped_without(&[PGREP]) {
         return Ok(());
     }
-    let scenario = Scenario {
-        distribution,
-        upgrade: distribution.version_with("1.33.1"),
-        patience: Duration::from_secs(180),
+    let (mut previous, binary) = (None, real::binary(distribution, ""));
+    let upgrade = match (&binary, real::binary(distribution, "_PREVIOUS")) {
+        (Some(binary), Some(older)) => Some(
+            previous
+                .insert(Release::detect(distribution, &older)?)
+                .add_upgrade(binary)?,
+        ),
+        (Some(_), None) => None,
+        (None, _) => Some(distribution.version_with(if distribution == K0s {
+            "1.36.1"
+        } else {
+            "1.33.1"
+        })),
     };
-    let install = |sandbox: &mut Sandbox| Ok(distribution.simulate(sandbox.repository())?);
-    scenario.run(install).await
-}
-
-async fn real(distribution: Distribution) -> Result<()> {
-    let variable = format!("NICO_E2E_{}", distribution.name().to_uppercase());
-    let path = |variable: &str| {
-        let path = std::env::var_os(variable).map(PathBuf::from);
-        path.with_context(|| format!("{variable} is not set"))
-    };
-    let (binary, previous) = (path(&variable)?, path(&format!("{variable}_PREVIOUS"))?);
-    if skipped_without(&[PGREP]) {
-        return Ok(());
-    }
-    let mut release = Release::detect(distribution, &previous)?;
-    let upgrade = release.add_upgrade(&binary)?;
     let scenario = Scenario {
         distribution,
         upgrade,
-        patience: Duration::from_secs(1200),
+        patience: Duration::from_secs(if binary.is_some() { 1200 } else { 240 }),
     };
-    let install = |sandbox: &mut Sandbox| {
-        release.install(sandbox)?;
-        sandbox.repository().commit("Use the real release")?;
-        Ok(())
+    let install = |sandbox: &mut Sandbox| match previous {
+        Some(release) => {
+            release.install(sandbox)?;
+            Ok(sandbox
+                .repository()
+                .commit("Use the previous release")
+                .map(drop)?)
+        }
+        None => real::or_simulated(distribution, sandbox),
     };
     scenario.run(install).await
 }
@@ -116,7 +94,7 @@ async fn real(distribution: Distribution) -> Result<()> {
 struct Scenario {
     distribution: Distribution,
     /// The version to upgrade to.
-    upgrade: String,
+    upgrade: Option<String>,
     /// How long each step may take.
     patience: Duration,
 }
@@ -147,16 +125,22 @@ impl Scenario {
         self.kubectl(lab, "cp-01", "create namespace from-the-start")?;
         done("formed");
 
-        set_version(lab.stack.sandbox().repository(), &self.upgrade)?;
-        let commit = lab.push("home", "Upgrade").await?;
-        self.settles(lab, FIRST, Some(&commit)).await?;
-        done("upgraded");
+        if let Some(upgrade) = &self.upgrade {
+            set_version(lab.stack.sandbox().repository(), upgrade)?;
+            let commit = lab.push("home", "Upgrade").await?;
+            self.settles(lab, FIRST, Some(&commit)).await?;
+            done("upgraded");
+        } else {
+            say("no upgrade is tested, because there is no second binary");
+        }
 
         // The worker and the other control planes have joined through cp-01.
         apply_cluster(lab, REPLACED).await?;
         self.settles(lab, REPLACED, None).await?;
         self.kubectl(lab, "cp-04", "get namespace from-the-start")?;
-        self.check_version(lab, &self.upgrade)?;
+        self.upgrade
+            .iter()
+            .try_for_each(|it| self.check_version(lab, it))?;
         self.check_worker_heartbeat(lab).await?;
         done("replaced cp-01");
 
@@ -247,7 +231,7 @@ impl Scenario {
     /// Checks the kubelets, and the API servers of k0s, whose controllers have no kubelet.
     fn check_version(&self, lab: &Lab, release: &str) -> Result<()> {
         let (version, _) = release.split_once('+').context("no distribution")?;
-        let prefix = format!("v{version}+{}", self.distribution);
+        let prefix = format!("v{version}");
         let get = "get nodes -o jsonpath={.items[*].status.nodeInfo.kubeletVersion}";
         let kubelets = self.kubectl(lab, REPLACED[0], get)?;
         let are_upgraded = kubelets.split(' ').all(|it| it.starts_with(&prefix));

@@ -108,7 +108,7 @@ async fn a_member_leaves_on_request_and_a_controller_has_a_node_only_with_a_work
     lab.says("cp-02", "Awaiting process shutdown").await?;
 
     lab.shows("get nodes -o name", "").await?;
-    let enable = r#"sed -i 's|"--config=|"--enable-worker" &|' /root/flake/k0s.nix"#;
+    let enable = "sed -i '/controllersRunPods =/s/false/true/' /root/flake/modules/k0s.nix";
     lab.on("cp-01", enable)?;
     lab.run("cp-01", "cp-01", PLAIN_TOKEN)?;
     let controllers = "get nodes -l node-role.kubernetes.io/control-plane -o name";

@@ -18,7 +18,7 @@ async fn a_node_joins_at_port_9345_and_not_at_the_api_server() -> Result<()> {
     let use_port = |from: u16, to: u16| {
         lab.on(
             "w-01",
-            &format!("sed -i s/:{from}/:{to}/ /root/flake/rke2.nix"),
+            &format!("sed -i /supervisorPort/s/{from}/{to}/ /root/flake/modules/rke2.nix"),
         )?;
         lab.run("w-01", "cp-01", TOKEN)
     };
@@ -69,7 +69,7 @@ async fn the_api_server_outlives_the_service_but_cannot_hold_the_virtual_ip() ->
     ensure!(lab.on("cp-01", "pidof etcd")? == etcd);
 
     // Only the Pod fails, so the service keeps starting.
-    let flag = "sed -i 's/flags = \\[/& \"--kube-apiserver-arg=mistyped=1\"/' /root/flake/rke2.nix";
+    let flag = "sed -i 's/extraFlags =/& [ \"--kube-apiserver-arg=mistyped=1\" ] ++/' /root/flake/modules/rke2.nix";
     lab.on("cp-01", flag)?;
     lab.run("cp-01", "cp-01", TOKEN)?;
     lab.says("cp-01", "apiserver exited").await?;

@@ -8,6 +8,7 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, ensure};
 use kube::Client;
 use nico_e2e::{Process, eventually, nico_binary, output};
+use nico_sandbox::distribution::Distribution;
 use nico_sandbox::host::Host;
 use nico_sandbox::tutorial::Tutorial;
 use nico_sandbox::{Sandbox, stack};
@@ -55,7 +56,11 @@ impl Laptop {
     /// The workstation of `nico sandbox tutorial`, with these hosts. Only its commands can reach their addresses.
     pub(crate) fn for_tutorial(hosts: &[(&str, u8)]) -> Result<Self> {
         Ok(Self {
-            tutorial: Some(Tutorial::create(&nico_binary()?, hosts)?),
+            tutorial: Some(Tutorial::create_with(
+                &nico_binary()?,
+                hosts,
+                nico_e2e::real::release(Distribution::K3s)?.as_ref(),
+            )?),
             ..Self::new()?
         })
     }

@@ -185,6 +185,12 @@ async fn six_commands_create_a_cluster_and_pushes_change_and_extend_it() -> Resu
     drop(watching);
     assert_secrets_are_confined(sandbox, &client, "home", "nico-machines", 5).await?;
 
+    let flags = "grep -e --secrets-encryption /etc/systemd/system/k3s.service";
+    ensure!(
+        sandbox.hosts()[0].run(flags)?.status.success(),
+        "a new cluster does not encrypt its Secrets"
+    );
+
     let [kubeconfig, nodes] = steps("7.", "8.")?;
     kubeconfig.run(&laptop)?;
     nodes.run(&laptop)?;

@@ -144,7 +144,7 @@ async fn redfish_cycles_a_host_without_ssh_and_notices_another_certificate() -> 
 #[ignore = "run it with ./scripts/test --long"]
 async fn a_recovery_switches_off_a_member_that_is_cut_off() -> Result<()> {
     run(
-        Kind::Simulated(nico_sandbox::distribution::Distribution::K3s),
+        Kind::Three(nico_sandbox::distribution::Distribution::K3s),
         &[],
         async |cluster| {
             let mut bmc = Bmc::ipmi(cluster)?;

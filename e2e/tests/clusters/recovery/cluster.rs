@@ -7,7 +7,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 use nico_api::condition;
 use nico_api::kubernetes_cluster::conditions::{READY, ROLLING_OUT};
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, Phase};
-use nico_e2e::{Lab, kubeadm_or_skip, nico_binary, say, skipped_without};
+use nico_e2e::{Lab, kubeadm_or_skip, nico_binary, real, say, skipped_without};
 use nico_sandbox::distribution::Distribution;
 use nico_sandbox::flake::{Repository, SUBDIRECTORY};
 use nico_sandbox::host::Host;
@@ -38,8 +38,29 @@ pub enum Kind {
     Kubeadm,
     /// One control plane node, whose etcd has a small quota.
     SmallKubeadm,
-    Simulated(Distribution),
+    /// Three control plane nodes. This and the following are simulated, unless a [real release](real) is given.
+    Three(Distribution),
+    /// Three servers that do not encrypt Secrets.
+    UnencryptedK3s,
     SingleK3s,
+    SingleK0s,
+}
+
+impl Kind {
+    pub fn distribution(self) -> Option<Distribution> {
+        match self {
+            Self::Kubeadm | Self::SmallKubeadm => None,
+            Self::Three(distribution) => Some(distribution),
+            Self::UnencryptedK3s | Self::SingleK3s => Some(Distribution::K3s),
+            Self::SingleK0s => Some(Distribution::K0s),
+        }
+    }
+
+    /// Whether a real release takes the place of a simulation.
+    pub fn is_release(self) -> bool {
+        self.distribution()
+            .is_some_and(|it| real::binary(it, "").is_some())
+    }
 }
 
 pub struct Cluster<'a> {
@@ -64,16 +85,16 @@ impl Cluster<'_> {
             return Ok(());
         }
         let control_plane = match kind {
-            Kind::SingleK3s | Kind::SmallKubeadm => vec!["cp-01"],
-            Kind::Kubeadm | Kind::Simulated(_) => vec!["cp-01", "cp-02", "cp-03"],
+            Kind::SingleK3s | Kind::SingleK0s | Kind::SmallKubeadm => vec!["cp-01"],
+            Kind::Kubeadm | Kind::Three(_) | Kind::UnencryptedK3s => {
+                vec!["cp-01", "cp-02", "cp-03"]
+            }
         };
         let stack = block_in_place(|| {
             let mut sandbox = Sandbox::create(&nico_binary()?)?;
-            match (kubeadm.flatten(), kind) {
+            match (kubeadm.flatten(), kind.distribution()) {
                 (Some(kubeadm), _) => kubeadm.install(&mut sandbox)?,
-                (None, Kind::Simulated(distribution)) => {
-                    distribution.simulate(sandbox.repository())?;
-                }
+                (None, Some(distribution)) => real::or_simulated(distribution, &mut sandbox)?,
                 (None, _) => {}
             }
             let repository = sandbox.repository();
@@ -84,9 +105,15 @@ impl Cluster<'_> {
                     r#"heartbeat-interval = "250";"#,
                     r#"quota-backend-bytes = "20000000";"#,
                 )?;
-            } else if matches!(kind, Kind::SingleK3s | Kind::Simulated(Distribution::K3s)) {
+            } else if matches!(kind, Kind::SingleK3s | Kind::Three(Distribution::K3s)) {
                 repository.write("k3s-flags.nix", super::k3s::FLAGS)?;
-                repository.commit("Add flags")?;
+                // k3s renews only the certificates that expire within 120 days.
+                insert(
+                    repository,
+                    "k3s.nix",
+                    "NICO_LEASE_RENEW_SECONDS=2",
+                    "CATTLE_NEW_SIGNED_CERT_EXPIRATION_DAYS=60",
+                )?;
             }
             anyhow::Ok(Stack::start_with(
                 sandbox,
@@ -146,7 +173,7 @@ impl Cluster<'_> {
                 "secretDelivery": "Host", "deliverSshKey": false, "rollout": {"minHealthyTime": "1s"}, "backup": {},
             },
         });
-        if self.kind == Kind::Kubeadm {
+        if matches!(self.kind, Kind::Kubeadm | Kind::SingleK0s) {
             cluster["spec"]["controlPlaneEndpoint"] =
                 json!({"host": sandbox.network().virtual_ip(), "virtualIP": true});
         }
@@ -178,6 +205,27 @@ impl Cluster<'_> {
     pub async fn push(&self, file: &str, after: &str, text: &str) -> Result<()> {
         let commit = insert(self.lab.stack.sandbox().repository(), file, after, text)?;
         self.patch(json!({"ref": commit})).await
+    }
+
+    /// Rolls out a commit that replaces a text in a file of the flake.
+    pub async fn edit(&self, file: &str, old: &str, new: &str) -> Result<()> {
+        let commit = replace(self.lab.stack.sandbox().repository(), file, old, new)?;
+        self.patch(json!({"ref": commit})).await
+    }
+
+    /// Restarts Kubernetes on every node.
+    pub async fn restart(&self) -> Result<()> {
+        self.nico(&["restart", "home", "--yes"]).await?;
+        self.wait_for("the restart", async |it| {
+            ensure!(
+                it.restart.iter().any(|it| it.pending.is_empty()),
+                "{:?}",
+                it.restart
+            );
+            Ok(())
+        })
+        .await?;
+        self.settle("restarted").await
     }
 
     pub fn say(&self, event: &str) {
@@ -287,7 +335,12 @@ impl Cluster<'_> {
             );
             look(&status).await
         };
-        let found = poll(TIMEOUT, |_| Duration::from_millis(500), look).await;
+        let found = poll(
+            TIMEOUT,
+            |took| (took * 3).clamp(Duration::from_millis(500), Duration::from_secs(2)),
+            look,
+        )
+        .await;
         found.map_err(|last| anyhow!("waited for {what}: {last:?}"))
     }
 
@@ -376,8 +429,12 @@ impl Cluster<'_> {
 }
 
 fn insert(repository: &Repository, file: &str, after: &str, text: &str) -> Result<String> {
-    let old = repository.read(file)?;
-    ensure!(old.contains(after), "{file} has no {after}");
-    repository.write(file, &old.replacen(after, &format!("{after} {text}"), 1))?;
+    replace(repository, file, after, &format!("{after} {text}"))
+}
+
+fn replace(repository: &Repository, file: &str, old: &str, new: &str) -> Result<String> {
+    let text = repository.read(file)?;
+    ensure!(text.contains(old), "{file} has no {old}");
+    repository.write(file, &text.replacen(old, new, 1))?;
     Ok(repository.commit("Change the flake")?)
 }

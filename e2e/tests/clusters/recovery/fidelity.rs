@@ -16,6 +16,8 @@ const EXCEPTIONS: &[&str] = &[
     "EndpointSlice ",
     "CertificateSigningRequest ",
     "EtcdMember ",
+    "ControlNode ",
+    "Secret kube-system/k3s-serving",
     "Secret kube-system/bootstrap-token-",
     "Secret kube-system/kubeadm-certs",
     "ConfigMap kube-public/cluster-info",
@@ -24,6 +26,10 @@ const EXCEPTIONS: &[&str] = &[
 
 pub type Objects = BTreeMap<String, Value>;
 
+fn runs_pods(cluster: &Cluster<'_>) -> bool {
+    cluster.kind == Kind::Kubeadm || cluster.kind.is_release()
+}
+
 /// Changes a cluster as its users do.
 pub async fn customize(cluster: &Cluster<'_>) -> Result<()> {
     let mut commands = vec![
@@ -31,18 +37,20 @@ pub async fn customize(cluster: &Cluster<'_>) -> Result<()> {
         "annotate nodes --all --overwrite example.com/owner=storage",
         "taint nodes --all --overwrite dedicated=db:PreferNoSchedule",
     ];
-    if cluster.kind == Kind::Kubeadm {
+    if runs_pods(cluster) {
         fs::write(
             cluster.lab.kubectl.directory().join("probe.yaml"),
             include_str!("probe.yaml"),
         )?;
+        commands.push("apply --filename=probe.yaml");
+    }
+    if cluster.kind == Kind::Kubeadm {
         commands.extend([
             "taint nodes cp-01 cp-02 cp-03 node-role.kubernetes.io/control-plane-",
             "label nodes --all node.kubernetes.io/exclude-from-external-load-balancers-",
             r#"patch -n kube-system configmap kube-proxy --patch={"data":{"edited":"yes"}}"#,
             r#"patch -n kube-system configmap kubelet-config --patch={"data":{"edited":"yes"}}"#,
             r#"patch -n kube-system daemonset kube-proxy --patch={"spec":{"revisionHistoryLimit":3}}"#,
-            "apply --filename=probe.yaml",
         ]);
     }
     for command in commands {
@@ -68,7 +76,7 @@ pub async fn objects(cluster: &Cluster<'_>) -> Result<Objects> {
         let is_static =
             object["metadata"]["annotations"]["kubernetes.io/config.mirror"].is_string();
         // The simulated distributions have an inner API server, which makes a CA of its own on an emptied host.
-        let is_simulated = cluster.kind != Kind::Kubeadm && name == "kube-root-ca.crt";
+        let is_simulated = !runs_pods(cluster) && name == "kube-root-ca.crt";
         if is_simulated
             || is_static
             || name.contains(".node-password.")
@@ -79,7 +87,8 @@ pub async fn objects(cluster: &Cluster<'_>) -> Result<Objects> {
         if kind == "Node"
             && let Some(annotations) = object["metadata"]["annotations"].as_object_mut()
         {
-            annotations.retain(|key, _| !key.starts_with("etcd."));
+            annotations
+                .retain(|key, _| !key.starts_with("etcd.") && !key.starts_with("k3s.io/node-"));
         }
         for field in ["resourceVersion", "managedFields"] {
             object["metadata"][field] = json!(null);
@@ -128,7 +137,7 @@ pub async fn expect(cluster: &Cluster<'_>, before: &Objects, changed: &[&str]) -
 
 /// Connects from a Pod on each node to one on each node, which answers with its name.
 async fn connect_pods(cluster: &Cluster<'_>) -> Result<()> {
-    if cluster.kind != Kind::Kubeadm {
+    if !runs_pods(cluster) {
         return Ok(());
     }
     let pods = items(
@@ -137,7 +146,7 @@ async fn connect_pods(cluster: &Cluster<'_>) -> Result<()> {
     )
     .await?;
     ensure!(
-        pods.len() == cluster.control_plane.len() + cluster.workers.len(),
+        pods.len() == items(cluster, "nodes").await?.len(),
         "{} Pods run",
         pods.len()
     );

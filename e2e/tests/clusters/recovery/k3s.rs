@@ -8,13 +8,14 @@ use super::backups::back_up;
 use super::cluster::{Cluster, RESTORE};
 use super::fidelity;
 
-/// A flag that a shell would take for a redirection, and one that names cp-01 as `services.k3s.serverAddr` does.
+/// The encryption of `nico init`, a flag that a shell would take for a redirection, and one that names cp-01 as `services.k3s.serverAddr` does.
 pub const FLAGS: &str = r#"{ role, node }:
 [ "--kubelet-arg=eviction-hard=memory.available<500Mi" ]
+++ (if role == "server" then [ "--secrets-encryption" ] else [ ])
 ++ (if node.name == "cp-02" then [ "--server https://${builtins.head (builtins.match "(.*)12" node.ip)}11:6443" ] else [ ])
 "#;
 
-const CONTAINER: &str = "pgrep --full '^sleep infinity'";
+const CONTAINER: &str = "pgrep --full '^sleep (infinity|2147483647)'";
 
 /// The backup is taken while only one server has the new token. The worker is unreachable during the restore.
 pub async fn restore_a_backup_from_a_rotation(cluster: &mut Cluster<'_>) -> Result<()> {
@@ -45,6 +46,54 @@ pub async fn restore_a_backup_from_a_rotation(cluster: &mut Cluster<'_>) -> Resu
         .expect("in-a-rotation", "in-a-rotation-later")
         .await?;
     fidelity::expect(cluster, &before, &["in-a-rotation-later"]).await
+}
+
+/// The server's first activation with the new token fails for another reason, and is rolled back.
+pub async fn undo_a_rotation(cluster: &mut Cluster<'_>) -> Result<()> {
+    let token = |cluster: &Cluster<'_>| cluster.on("cp-01", "cat /var/lib/nio/files/join-token");
+    let old = token(cluster)?;
+    back_up(cluster, "old-token").await?;
+    let unit = "[Service]\nExecStartPost=-/usr/bin/systemd-run --unit=broken /bin/false";
+    let directory = "/run/systemd/system/k3s.service.d";
+    cluster.on(
+        "cp-01",
+        &format!("mkdir -p {directory}; echo '{unit}' >{directory}/break.conf"),
+    )?;
+    cluster.nico(&["rotate-token", "home", "--yes"]).await?;
+    cluster.wait_for_phase(Phase::Failed).await?;
+    let new = token(cluster)?;
+    ensure!(new != old, "the rollback has returned the old token");
+    cluster.expect("old-token-later", "nothing").await?;
+    cluster.on(
+        "cp-01",
+        &format!("rm -r {directory}; systemctl reset-failed"),
+    )?;
+    cluster.nico(&["reconcile", "home"]).await?;
+    cluster.settle("rotated despite a rollback").await?;
+
+    ensure!(
+        cluster
+            .nico(&RESTORE)
+            .await?
+            .contains("undoes its rotation")
+    );
+    cluster.settle("restored with the old token").await?;
+    cluster.expect("old-token", "old-token-later").await?;
+    let secret = cluster
+        .lab
+        .secrets()
+        .get("home-join-token")
+        .await?
+        .data
+        .unwrap_or_default();
+    ensure!(secret["token"].0 == old.as_bytes() && secret["previous-token"].0 == new.as_bytes());
+    ensure!(
+        cluster
+            .nico(&["status", "home"])
+            .await?
+            .contains("rotate-token")
+    );
+    Ok(())
 }
 
 /// The reset works, but k3s crashes at each ordinary start.

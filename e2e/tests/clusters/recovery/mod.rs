@@ -1,11 +1,11 @@
-//! Backups, restores and the recovery from a lost quorum, on real kubeadm and on the simulated distributions.
+//! Backups, restores and the recovery from a lost quorum, on real kubeadm and on the other distributions.
 
-mod backups;
+pub mod backups;
 pub mod cluster;
 mod fidelity;
 mod k3s;
 mod kubeadm;
-mod steps;
+pub mod steps;
 
 use anyhow::Result;
 use nico_e2e::skipped_without;
@@ -34,7 +34,7 @@ async fn kubeadm_gets_out_of_a_full_etcd() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "run it with ./scripts/test --long"]
 async fn k3s_is_as_it_was_after_a_rotation_and_a_restore() -> Result<()> {
-    Cluster::run(Kind::Simulated(K3s), &["w-01"], async |cluster| {
+    Cluster::run(Kind::Three(K3s), &["w-01"], async |cluster| {
         fidelity::customize(cluster).await?;
         let output = cluster.nico(&["etcd", "defrag", "home"]).await?;
         anyhow::ensure!(output.matches("Defragmenting").count() == 3);
@@ -80,7 +80,7 @@ async fn kubeadm_is_restored_after_its_deletion() -> Result<()> {
 #[ignore = "run it with ./scripts/test --long"]
 async fn k3s_is_restored_onto_empty_hosts_while_its_rollout_has_failed() -> Result<()> {
     Cluster::run(
-        Kind::Simulated(K3s),
+        Kind::Three(K3s),
         &["w-01"],
         steps::restore_despite_a_bad_commit,
     )
@@ -90,10 +90,13 @@ async fn k3s_is_restored_onto_empty_hosts_while_its_rollout_has_failed() -> Resu
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "run it with ./scripts/test --long"]
 async fn k3s_survives_each_loss() -> Result<()> {
-    Cluster::run(Kind::Simulated(K3s), &["w-01"], async |cluster| {
+    Cluster::run(Kind::Three(K3s), &["w-01"], async |cluster| {
         backups::refuse_bad_backups(cluster).await?;
         steps::recover(cluster).await?;
-        steps::undo_a_failed_restore(cluster).await?;
+        // The real k3s calls no tool that could be made to fail.
+        if !cluster.kind.is_release() {
+            steps::undo_a_failed_restore(cluster).await?;
+        }
         steps::restore_onto_new_machines(cluster).await?;
         steps::restore_a_deleted_cluster(cluster).await
     })
@@ -141,8 +144,25 @@ async fn a_removal_is_finished_without_git() -> Result<()> {
     Cluster::run(Kind::SingleK3s, &["w-01"], k3s::remove_without_git).await
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn k0s_workers_follow_a_new_controller() -> Result<()> {
+    Cluster::run(Kind::SingleK0s, &["w-01"], steps::restore_onto_new_machines).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn k0s_is_restored_after_its_deletion() -> Result<()> {
+    Cluster::run(Kind::SingleK0s, &["w-01"], steps::restore_a_deleted_cluster).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn k3s_keeps_a_new_token_in_a_rollback_and_says_that_a_restore_undoes_it() -> Result<()> {
+    Cluster::run(Kind::SingleK3s, &[], k3s::undo_a_rotation).await
+}
+
 async fn recover_and_restore(distribution: Distribution) -> Result<()> {
-    Cluster::run(Kind::Simulated(distribution), &["w-01"], async |cluster| {
+    Cluster::run(Kind::Three(distribution), &["w-01"], async |cluster| {
         steps::recover(cluster).await?;
         steps::restore_onto_empty_hosts(cluster).await
     })

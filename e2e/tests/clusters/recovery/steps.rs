@@ -64,7 +64,7 @@ pub async fn recover(cluster: &mut Cluster<'_>) -> Result<()> {
     cluster.wait_for_notice("etcd has 1 of 3 members").await?;
     for name in ["cp-02", "cp-01"] {
         block_in_place(|| anyhow::Ok(cluster.host(name)?.power_on()?))?;
-        if (name, cluster.kind) == ("cp-02", Kind::Simulated(K3s)) {
+        if (name, cluster.kind) == ("cp-02", Kind::Three(K3s)) {
             cluster.wait_for_notice("etcd has 2 of 3 members").await?;
         }
     }
@@ -125,6 +125,12 @@ pub async fn restore_after_a_reboot(cluster: &mut Cluster<'_>) -> Result<()> {
 
 /// The operator is killed while the first node gets its data.
 pub async fn restore_onto_new_machines(cluster: &mut Cluster<'_>) -> Result<()> {
+    cluster
+        .kubectl(
+            cluster.control_plane[0],
+            "create secret generic kept --from-literal=key=value",
+        )
+        .await?;
     back_up(cluster, "on-new-machines").await?;
     let old = std::mem::replace(&mut cluster.control_plane, vec!["new-01"]);
     for name in &old {
@@ -143,6 +149,10 @@ pub async fn restore_onto_new_machines(cluster: &mut Cluster<'_>) -> Result<()> 
     let nodes = cluster.kubectl("new-01", "get nodes --output=name").await?;
     ensure!(!nodes.contains("cp-0"), "{nodes}");
     wait_for_the_worker(cluster).await?;
+    let secret = cluster
+        .kubectl("new-01", "get secret kept --output=jsonpath={.data.key}")
+        .await?;
+    ensure!(secret == "dmFsdWU=", "{secret}");
     // They leave the cluster only once they have been reset.
     for name in old {
         block_in_place(|| anyhow::Ok(cluster.host(name)?.power_on()?))?;
@@ -272,4 +282,20 @@ pub async fn restore_despite_a_bad_commit(cluster: &mut Cluster<'_>) -> Result<(
     cluster.wait_for_members().await?;
     cluster.expect("kept", "kept-later").await?;
     cluster.wait_for_notice("failed to evaluate").await
+}
+
+/// A restart renews the certificates of a real release, and the status has the new ones at once.
+pub async fn renew_certificates(cluster: &Cluster<'_>) -> Result<()> {
+    let expiry = async || {
+        cluster
+            .wait_for("a certificate", async |it| {
+                it.certificate.clone().context("none")
+            })
+            .await
+    };
+    let before = expiry().await?;
+    cluster.restart().await?;
+    let after = expiry().await?;
+    ensure!(after.not_after > before.not_after, "{before:?} {after:?}");
+    Ok(())
 }

@@ -18,6 +18,7 @@ use crate::state::{StateError, file_error};
 pub(crate) struct Image {
     /// By absolute path in the image.
     entries: BTreeMap<PathBuf, Entry>,
+    entrypoint: Option<&'static str>,
 }
 
 #[derive(Debug)]
@@ -64,6 +65,11 @@ impl Image {
         self.entries.insert(path.into(), Entry::Link(target.into()));
     }
 
+    /// Lets the image run this script, as another user than root.
+    pub(crate) fn set_entrypoint(&mut self, script: &'static str) {
+        self.entrypoint = Some(script);
+    }
+
     /// Writes an archive in the format of `docker save`.
     pub(crate) fn write(&self, archive: &Path, tags: &[String]) -> Result<(), StateError> {
         let layer = self.layer()?;
@@ -76,12 +82,16 @@ impl Image {
             "aarch64" => "arm64",
             other => other,
         };
-        let config = json!({
+        let mut config = json!({
             "architecture": architecture,
             "os": "linux",
             "config": {"Env": ["PATH=/usr/local/bin:/bin"], "Cmd": ["sleep", "2147483647"]},
             "rootfs": {"type": "layers", "diff_ids": [format!("sha256:{digest}")]},
         });
+        if self.entrypoint.is_some() {
+            config["config"] =
+                json!({"Env": ["PATH=/bin"], "Entrypoint": ["/entrypoint"], "User": "65532"});
+        }
         let manifest =
             json!([{"Config": "config.json", "RepoTags": tags, "Layers": ["layer.tar"]}]);
         let write = || {
@@ -106,6 +116,11 @@ impl Image {
                     .append_link(&mut header(EntryType::Symlink, 0), name, target)
                     .map_err(file_error("add to an image", path))?,
             }
+        }
+        if let Some(script) = self.entrypoint {
+            let name = Path::new("entrypoint");
+            append(&mut tar, name, script.as_bytes())
+                .map_err(file_error("add to an image", name))?;
         }
         tar.into_inner()
             .map_err(file_error("finish", Path::new("layer.tar")))

@@ -1,6 +1,6 @@
 //! Selects k3s, RKE2 or k0s for the [flake of a sandbox](crate::flake), simulated or [real](Release).
 //!
-//! RKE2 and k0s use the scripts of `examples/flake`, the same files that users get.
+//! RKE2 and k0s use the modules of `examples/flake`, the same files that users get.
 
 mod real;
 
@@ -9,28 +9,36 @@ use std::fmt;
 use crate::flake::{Repository, RepositoryError};
 pub use real::{Release, ReleaseError};
 
-macro_rules! of_the_example {
-    ($path:literal) => {
-        (
-            $path,
-            include_str!(concat!("../../../../../examples/flake/modules/", $path)),
-        )
+macro_rules! files {
+    ($directory:literal: $($path:literal,)*) => {
+        &[$(($path, include_str!(concat!($directory, $path))),)*]
     };
 }
 
-const RKE2_FILES: &[(&str, &str)] = &[
-    ("rke2.nix", include_str!("rke2.nix")),
-    of_the_example!("addresses.nix"),
-    of_the_example!("leave-cluster.sh"),
+/// The fake nixpkgs, with which the modules are evaluated.
+pub(crate) const NIXPKGS: &[(&str, &str)] = files!["../tutorial/inputs/":
+    "nixpkgs/default.nix",
+    "nixpkgs/lib/default.nix",
+    "nixpkgs/lib/types.nix",
+    "nixpkgs/nixos/lib/eval-config.nix",
+    "nixpkgs/nixos/modules/installer/scan/not-detected.nix",
+    "nixpkgs/nixos/modules/options.nix",
+    "nixpkgs/nixos/modules/profiles/qemu-guest.nix",
 ];
 
-const K0S_FILES: &[(&str, &str)] = &[
-    ("k0s.nix", include_str!("k0s.nix")),
-    of_the_example!("addresses.nix"),
-    of_the_example!("k0s/join.sh"),
-    of_the_example!("k0s/needs-join.sh"),
-    of_the_example!("k0s/start.sh"),
-    of_the_example!("leave-cluster.sh"),
+const MODULES: &[(&str, &str)] = files!["../../../../../examples/flake/":
+    "modules/addresses.nix",
+    "modules/k0s.nix",
+    "modules/k0s/join.sh",
+    "modules/k0s/needs-join.sh",
+    "modules/k0s/package.nix",
+    "modules/k0s/start.sh",
+    "modules/leave-cluster.sh",
+    "modules/rke2.nix",
+    "modules/virtual-ip.nix",
+    "modules/virtual-ip/check.sh",
+    "modules/virtual-ip/hand-over.sh",
+    "modules/virtual-ip/keepalived.sh",
 ];
 
 /// A distribution that is released as one binary, and that the sandbox can simulate.
@@ -64,27 +72,30 @@ impl Distribution {
         format!("{kubernetes}+{suffix}")
     }
 
-    /// Commits a flake that runs the simulation of this distribution, with Kubernetes 1.32.
+    /// Commits a flake that runs the simulation of this distribution, with Kubernetes 1.32, or 1.35 for k0s.
     ///
     /// # Errors
     /// When the flake cannot be written.
     pub fn simulate(self, repository: &Repository) -> Result<(), RepositoryError> {
         if self != Self::K3s {
             self.write(repository)?;
-            set_version(repository, &self.version_with("1.32.4"))?;
+            let kubernetes = if self == Self::K0s {
+                "1.35.7"
+            } else {
+                "1.32.4"
+            };
+            set_version(repository, &self.version_with(kubernetes))?;
             repository.commit(&format!("Use the simulated {self}"))?;
         }
         Ok(())
     }
 
     fn write(self, repository: &Repository) -> Result<(), RepositoryError> {
-        let files = match self {
-            Self::K3s => &[],
-            Self::Rke2 => RKE2_FILES,
-            Self::K0s => K0S_FILES,
-        };
-        for (path, content) in files {
-            repository.write(path, content)?;
+        if self != Self::K3s {
+            for (path, content) in [NIXPKGS, MODULES].concat() {
+                repository.write(path, content)?;
+            }
+            repository.write(&format!("{self}.nix"), include_str!("generated.nix"))?;
         }
         repository.write("distribution.nix", &format!("\"{self}\"\n"))
     }

@@ -70,7 +70,7 @@
         );
       };
 
-      leaveCluster = "DISTRIBUTION=${distribution} sh ${./leave-cluster.sh}";
+      leaveCluster = "DISTRIBUTION=${distribution} sh ${./modules/leave-cluster.sh}";
       reset = {
         k3s = ''
           ${package}/bin/k3s-killall.sh

@@ -15,6 +15,7 @@ const FILES: &[(&str, &str)] = &[
     ("activate.sh", include_str!("activate.sh")),
     ("distribution.nix", include_str!("distribution.nix")),
     ("flake.nix", include_str!("flake.nix")),
+    ("from-modules.nix", include_str!("from-modules.nix")),
     ("k3s-flags.nix", include_str!("k3s-flags.nix")),
     ("k3s-killall.sh", include_str!("k3s-killall.sh")),
     ("k3s.nix", include_str!("k3s.nix")),

@@ -92,7 +92,7 @@ derivation (
   options = {
     systemd = { inherit units; };
     environment.etc = builtins.mapAttrs (target: text: {
-      inherit target;
+      inherit target text;
       source = builtins.toFile "etc" (builtins.unsafeDiscardStringContext text);
     }) etc;
   };

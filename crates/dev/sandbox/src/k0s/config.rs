@@ -37,6 +37,10 @@ pub(super) struct Config {
     pub(super) member: Option<String>,
     /// Whether workers use all controllers, and not only the one in their token.
     pub(super) node_local_balancing: bool,
+    /// The names in `api.extraArgs`.
+    pub(super) api_flags: Vec<String>,
+    /// `maxPods` of the first worker profile.
+    pub(super) max_pods: Option<u64>,
 }
 
 impl Config {
@@ -60,6 +64,12 @@ impl Config {
             sans: sans.filter_map(text).collect(),
             member: text(&etcd["extraArgs"]["name"]),
             node_local_balancing: spec["network"]["nodeLocalLoadBalancing"]["enabled"] == true,
+            api_flags: api["extraArgs"]
+                .as_object()
+                .into_iter()
+                .flat_map(|it| it.keys().cloned())
+                .collect(),
+            max_pods: spec["workerProfiles"][0]["values"]["maxPods"].as_u64(),
         };
         if let Some(name) = config.sans.iter().find(|name| !is_host(name)) {
             return Err(format!("{name:?}: invalid IP address / DNS name"));

@@ -14,13 +14,13 @@ use super::members::Controller;
 use super::options::NodeOptions;
 use super::status::Status;
 use super::token::Role;
-use super::{ADMIN_KUBECONFIG, K0sError, PKI, kubernetes_version, worker};
+use super::{ADMIN_KUBECONFIG, K0sError, PKI, kubernetes_version, profile, worker};
 use crate::k3s::certificates::{self, Authority, Kind, kubeconfig};
 use crate::k3s::etcd::{self, Etcd, Gateway, peer_url};
 use crate::k3s::kubelet::Registration;
 use crate::k3s::listener::{Listener, serve_component_health};
 use crate::k3s::proxy::Api;
-use crate::k3s::{K3sError, address, api_server, internal, io, log, node_name, server};
+use crate::k3s::{K3sError, address, api_server, flags, internal, io, log, node_name, server};
 
 const CONFIG: &str = "/etc/k0s/k0s.yaml";
 pub(super) const ETCD_DATA: &str = "/var/lib/k0s/etcd";
@@ -157,6 +157,11 @@ async fn run_components(
     let etcd = Gateway::local(pki, &etcd::K0S).map_err(internal)?;
     let voted = tokio::time::timeout(START_TIMEOUT, server::wait_for_vote(&etcd)).await;
     voted.map_err(|_| K3sError::Internal("etcd did not become ready in time".to_owned()))?;
+    // k0s stays up, and restarts its API server.
+    while let Err(error) = flags::check_api_server(&config.api_flags) {
+        log::info(format!("Error: {error}"));
+        tokio::time::sleep(RESPAWN).await;
+    }
     let (child, kubeconfig) = api_server::start(&pki.join("api.conf"), pki, &etcd::K0S).await?;
     let child = api.insert(child);
     let api = Api::new(&kubeconfig).await;
@@ -175,7 +180,7 @@ async fn run_components(
         node: &settings.node,
         member: &settings.member,
         peer_address: settings.peer_address,
-        node_local_balancing: config.node_local_balancing,
+        identity: format!("{:016x}", rand::random::<u64>()),
     };
     let status = Status {
         role: Role::Controller,
@@ -194,6 +199,7 @@ async fn run_components(
         ended = server::after_api(Some(child)) => Ok(ended?),
         Err(error) = status.serve() => Err(error),
         ended = run_kubelet(settings), if settings.options.enable_worker => Ok(ended?),
+        () = profile::publish(&controller, config, settings.release) => Ok(()),
         () = controller.run() => Ok(()),
     }
 }

@@ -142,7 +142,7 @@ async fn send_authority(
     Ok(json!(read(&[certificate, key, API_CERTIFICATES])?).to_string())
 }
 
-/// Adds a learner. Unlike k3s, k0s does not recognize a member that an earlier attempt has added.
+/// Adds a learner, or a voter before 1.35.5. Unlike k3s, k0s does not recognize a member that an earlier attempt has added.
 async fn add_member(
     State(server): State<Arc<Server>>,
     headers: HeaderMap,
@@ -151,7 +151,15 @@ async fn add_member(
     server.authorize(&headers, Role::Controller).await?;
     let NewMember { node, peer_url } = serde_json::from_str(&body).map_err(failed)?;
     let members = server.etcd.members().await.map_err(failed)?;
-    server.etcd.add_learner(&peer_url).await.map_err(failed)?;
+    let numbers = server
+        .version
+        .split(['v', '.', '+'])
+        .filter_map(|it| it.parse::<u32>().ok());
+    server
+        .etcd
+        .add_member(&peer_url, numbers.ge([1, 35, 5]))
+        .await
+        .map_err(failed)?;
     let mut cluster = vec![format!("{node}={peer_url}")];
     for member in members {
         let urls = member.peer_urls.iter();

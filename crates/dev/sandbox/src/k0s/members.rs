@@ -4,12 +4,11 @@
 //! A controller creates its object once its member votes. Nothing deletes the object: after the member
 //! is gone, it stays with `Joined=False`. The controller whose member leads etcd stands for k0s' leader.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::coordination::v1::Lease;
-use k8s_openapi::api::core::v1::ConfigMap;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::api::{
     Api, ApiResource, DynamicObject, GroupVersionKind, ListParams, Patch, PatchParams,
@@ -17,8 +16,6 @@ use kube::api::{
 use kube::{Client, ResourceExt};
 use serde_json::{Value, json};
 
-use super::config::API_PORT;
-use super::worker::{API_SERVERS, PROFILE};
 use crate::k3s::etcd::{Gateway, Refused, peer_url};
 use crate::k3s::log;
 use crate::k3s::membership::Member;
@@ -36,7 +33,7 @@ const LEASE_SECONDS: i32 = 60;
 const SELF_LEAVE: SignedDuration = SignedDuration::from_mins(5);
 
 #[derive(Debug, thiserror::Error)]
-enum MemberError {
+pub(super) enum MemberError {
     #[error(transparent)]
     Etcd(#[from] Refused),
     #[error(transparent)]
@@ -75,7 +72,8 @@ pub(super) struct Controller<'a> {
     pub(super) node: &'a str,
     pub(super) member: &'a str,
     pub(super) peer_address: IpAddr,
-    pub(super) node_local_balancing: bool,
+    /// The name under which this process holds Leases.
+    pub(super) identity: String,
 }
 
 impl Controller<'_> {
@@ -85,9 +83,8 @@ impl Controller<'_> {
             log::warn(format!("failed to create EtcdMember object: {error}"));
             tokio::time::sleep(PERIOD).await;
         }
-        let mut published = String::new();
         for period in 0_u64.. {
-            match self.look(period, &mut published).await {
+            match self.look(period).await {
                 Ok(true) => return,
                 Ok(false) => {}
                 Err(error) => log::warn(format!("Failed to reconcile etcd members: {error}")),
@@ -97,7 +94,7 @@ impl Controller<'_> {
     }
 
     /// Returns whether this controller has left.
-    async fn look(&self, period: u64, published: &mut String) -> Result<bool, MemberError> {
+    async fn look(&self, period: u64) -> Result<bool, MemberError> {
         if period.is_multiple_of(LEASE_PERIODS) {
             self.renew_lease().await?;
         }
@@ -114,7 +111,6 @@ impl Controller<'_> {
             };
         }
         if !self.etcd.status().await?.is_leader() {
-            published.clear();
             return Ok(false);
         }
         for learner in members.iter().filter(|it| it.is_learner) {
@@ -126,15 +122,6 @@ impl Controller<'_> {
         let members = self.etcd.members().await?;
         for object in &objects {
             self.reconcile(object, &members).await?;
-        }
-        let servers = api_servers(&members);
-        if self.node_local_balancing && servers != *published {
-            let maps = Api::<ConfigMap>::namespaced(self.client.clone(), "kube-system");
-            let profile = json!({
-                "apiVersion": "v1", "kind": "ConfigMap", "data": {API_SERVERS: servers},
-            });
-            apply(&maps, PROFILE, profile).await?;
-            *published = servers;
         }
         Ok(false)
     }
@@ -188,7 +175,7 @@ impl Controller<'_> {
         let lease = json!({
             "apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
             "spec": {
-                "holderIdentity": self.node, "leaseDurationSeconds": LEASE_SECONDS,
+                "holderIdentity": self.identity, "leaseDurationSeconds": LEASE_SECONDS,
                 "renewTime": now.to_string(),
             },
         });
@@ -222,7 +209,7 @@ impl Controller<'_> {
         format!("k0s-ctrl-{}", self.node)
     }
 
-    fn leases(&self) -> Api<Lease> {
+    pub(super) fn leases(&self) -> Api<Lease> {
         Api::namespaced(self.client.clone(), "kube-node-lease")
     }
 
@@ -232,7 +219,7 @@ impl Controller<'_> {
     }
 }
 
-async fn apply<K>(api: &Api<K>, name: &str, mut object: Value) -> Result<(), MemberError>
+pub(super) async fn apply<K>(api: &Api<K>, name: &str, mut object: Value) -> Result<(), MemberError>
 where
     K: Clone + std::fmt::Debug + serde::de::DeserializeOwned,
 {
@@ -240,18 +227,6 @@ where
     let parameters = PatchParams::apply("k0s").force();
     api.patch(name, &parameters, &Patch::Apply(object)).await?;
     Ok(())
-}
-
-fn api_servers(members: &[Member]) -> String {
-    let voters = members.iter().filter(|it| !it.is_learner);
-    let peers = voters.flat_map(|it| &it.peer_urls);
-    let mut servers: Vec<String> = peers
-        .filter_map(|url| url.strip_prefix("https://")?.parse::<SocketAddr>().ok())
-        .map(|peer| SocketAddr::new(peer.ip(), API_PORT).to_string())
-        .collect();
-    // etcd orders its members by ID, which changes when one joins again.
-    servers.sort();
-    servers.join(" ")
 }
 
 fn joined(status: &str, message: &str) -> Value {

@@ -14,6 +14,7 @@ mod controller;
 mod join;
 mod members;
 mod options;
+mod profile;
 mod restore;
 mod status;
 mod token;

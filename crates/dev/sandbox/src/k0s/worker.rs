@@ -3,24 +3,19 @@
 use std::fs;
 use std::net::IpAddr;
 use std::path::Path;
-
-use k8s_openapi::api::core::v1::ConfigMap;
-use kube::Api;
+use std::time::Duration;
 
 use super::options::NodeOptions;
 use super::status::Status;
 use super::token::Role;
-use super::{K0sError, join, kubernetes_version};
+use super::{K0sError, join, kubernetes_version, profile};
 use crate::k3s::balancer::Balancer;
 use crate::k3s::kubelet::{Kubelet, Registration};
 use crate::k3s::{K3sError, address, certificates, containers, flags, internal, io, node_name};
 
 pub(super) const KUBECONFIG: &str = "/var/lib/k0s/kubelet.conf";
 
-/// The ConfigMap in `kube-system` with the API servers for node-local load balancing, its key, and
-/// the worker's copy. The servers are separated by spaces.
-pub(super) const PROFILE: &str = "worker-config-default";
-pub(super) const API_SERVERS: &str = "apiServerAddresses";
+/// The API servers of the last profile, separated by spaces.
 const PROFILE_COPY: &str = "/var/lib/k0s/worker-profile.yaml";
 
 const NO_TOKEN: &str = "neither regular nor bootstrap kubeconfig files exist and no join token given; \
@@ -52,7 +47,7 @@ pub(super) async fn run_kubelet(
     release: &str,
     options: &NodeOptions,
     name: String,
-    registration: Registration,
+    mut registration: Registration,
 ) -> Result<(), K3sError> {
     flags::check_kubelet(&options.kubelet_flags).map_err(internal)?;
     let address = node_address(options)?;
@@ -62,14 +57,33 @@ pub(super) async fn run_kubelet(
     let mut lines = kubeconfig.lines();
     let server = lines.find_map(|line| line.trim().strip_prefix("server: https://"));
     let known = split(&fs::read_to_string(PROFILE_COPY).unwrap_or_default());
-    let servers = Balancer::new(&kubeconfig, server.unwrap_or_default(), &known).await;
+    let server = server.unwrap_or_default();
+    let mut servers = Balancer::new(&kubeconfig, server, &known)
+        .await
+        .map_err(internal)?;
+    let profile = loop {
+        match profile::read(servers.client(), release).await {
+            Some(profile) => break profile,
+            None => servers.next(),
+        }
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    };
+    // From here on, a worker knows only the servers of the profile, even if all of them are gone.
+    if let Some(first) = profile.servers.first().filter(|_| !options.enable_worker) {
+        servers = Balancer::new(&kubeconfig.replace(server, first), first, &profile.servers)
+            .await
+            .map_err(internal)?;
+    }
+    registration.max_pods = profile.max_pods;
     let kubelet = Kubelet {
         name,
         address,
         version: kubernetes_version(release),
         registration,
     };
-    kubelet.run(servers.map_err(internal)?, load_profile).await;
+    kubelet
+        .run(servers, async |it| follow_servers(it, release).await)
+        .await;
     Ok(())
 }
 
@@ -79,13 +93,11 @@ fn node_address(options: &NodeOptions) -> Result<IpAddr, K3sError> {
     Ok(first.map_or_else(address::of_default_route, Ok)?)
 }
 
-async fn load_profile(servers: &mut Balancer) {
-    let maps = Api::<ConfigMap>::namespaced(servers.client().clone(), "kube-system");
-    let profile = maps.get(PROFILE).await.ok();
-    if let Some(addresses) = profile.and_then(|it| it.data?.remove(API_SERVERS)) {
+async fn follow_servers(servers: &mut Balancer, release: &str) {
+    if let Some(profile) = profile::read(servers.client(), release).await {
         // The next heartbeat writes the copy again.
-        let _ = certificates::write(Path::new(PROFILE_COPY), &addresses);
-        servers.replace(split(&addresses));
+        let _ = certificates::write(Path::new(PROFILE_COPY), &profile.servers.join(" "));
+        servers.replace(profile.servers);
     }
 }
 

@@ -312,7 +312,11 @@ impl Gateway {
 
     /// Adds a member without a vote. There may be one such at a time.
     pub(crate) async fn add_learner(&self, peer_url: &str) -> Result<(), Refused> {
-        let request = json!({"peerURLs": [peer_url], "isLearner": true});
+        self.add_member(peer_url, true).await
+    }
+
+    pub(crate) async fn add_member(&self, peer_url: &str, is_learner: bool) -> Result<(), Refused> {
+        let request = json!({"peerURLs": [peer_url], "isLearner": is_learner});
         self.ask::<Value>("cluster/member/add", request).await?;
         Ok(())
     }

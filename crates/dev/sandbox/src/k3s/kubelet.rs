@@ -63,6 +63,7 @@ pub(crate) struct Registration {
     pub(crate) labels: BTreeMap<String, String>,
     pub(crate) annotations: BTreeMap<String, String>,
     pub(crate) provider_id: Option<String>,
+    pub(crate) max_pods: Option<u64>,
 }
 
 impl Kubelet {
@@ -167,6 +168,7 @@ impl Kubelet {
             mut labels,
             annotations,
             provider_id,
+            ..
         } = self.registration.clone();
         let own = [
             ("kubernetes.io/hostname", self.name.as_str()),
@@ -208,7 +210,10 @@ impl Kubelet {
                 "memory".to_owned(),
                 Quantity(format!("{}Ki", machine.memory_kib)),
             ),
-            ("pods".to_owned(), Quantity("110".to_owned())),
+            (
+                "pods".to_owned(),
+                Quantity(self.registration.max_pods.unwrap_or(110).to_string()),
+            ),
         ]);
         let conditions = vec![
             condition(

@@ -14,14 +14,17 @@ use super::program::Program;
 /// Options of k3s that change nothing here, and whether a value follows.
 const IGNORED: &[(&str, bool)] = &[
     ("cluster-cidr", true),
+    ("config", true),
     ("debug", false),
     ("disable", true),
+    ("disable-network-policy", false),
     ("etcd-s3", false),
     ("flannel-backend", true),
     ("flannel-iface", true),
     ("node-external-ip", true),
     ("node-label", true),
     ("node-taint", true),
+    ("secrets-encryption", false),
     ("service-cidr", true),
     ("write-kubeconfig-mode", true),
 ];

@@ -94,7 +94,7 @@ pub enum KubeadmError {
 /// Everything on this machine that a kubeadm cluster is made of.
 #[derive(Clone, Debug)]
 pub struct Kubeadm {
-    containers: Containers,
+    pub(crate) containers: Containers,
     releases: Vec<Release>,
     etcd: PathBuf,
     etcd_version: String,
@@ -193,7 +193,7 @@ impl Kubeadm {
 
     /// An image with what kube-proxy runs. Its libraries include the dynamic loader, which
     /// position-independent Go binaries need although `ldd` calls them static.
-    fn image_with_iptables(&self) -> Result<Image, ContainersError> {
+    pub(crate) fn image_with_iptables(&self) -> Result<Image, ContainersError> {
         let mut image = Image::default();
         image.add_binary(&self.iptables, "/bin/xtables-legacy-multi")?;
         for family in ["iptables", "ip6tables"] {

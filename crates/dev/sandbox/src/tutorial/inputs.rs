@@ -5,26 +5,14 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::command;
+use crate::distribution::{NIXPKGS, Release};
 use crate::flake::SUBDIRECTORY;
 use crate::sandbox::Sandbox;
 use crate::state::{StateError, file_error};
 
-macro_rules! files {
-    ($($path:literal,)*) => {
-        &[$(($path, include_str!(concat!("inputs/", $path))),)*]
-    };
-}
-
-const FILES: &[(&str, &str)] = files![
-    "disko.nix",
-    "flake.nix",
-    "nixpkgs/default.nix",
-    "nixpkgs/lib/default.nix",
-    "nixpkgs/lib/types.nix",
-    "nixpkgs/nixos/lib/eval-config.nix",
-    "nixpkgs/nixos/modules/installer/scan/not-detected.nix",
-    "nixpkgs/nixos/modules/options.nix",
-    "nixpkgs/nixos/modules/profiles/qemu-guest.nix",
+const FILES: &[(&str, &str)] = &[
+    ("disko.nix", include_str!("inputs/disko.nix")),
+    ("flake.nix", include_str!("inputs/flake.nix")),
 ];
 
 /// Adds the sandbox's flake from the directory `$0`, and commits.
@@ -39,9 +27,11 @@ pub(super) fn reference(sandbox: &Path) -> String {
 }
 
 /// Creates the Git repository that [`reference()`] names.
-pub(super) fn create(sandbox: &Sandbox) -> Result<(), StateError> {
+pub(super) fn create(sandbox: &Sandbox, release: Option<&Release>) -> Result<(), StateError> {
     let directory = sandbox.directory().join("inputs");
-    for (path, content) in FILES {
+    let version = release.map(|it| format!("{} = {:?};", it.distribution(), it.version()));
+    let release = format!("{{ {} }}\n", version.unwrap_or_default());
+    for (path, content) in [FILES, NIXPKGS, &[("release.nix", &release)]].concat() {
         let file = directory.join(path);
         let parent = fs::create_dir_all(file.parent().unwrap_or(&directory));
         (parent.and_then(|()| fs::write(&file, content))).map_err(file_error("write", &file))?;

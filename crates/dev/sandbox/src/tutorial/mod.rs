@@ -9,10 +9,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::command::CommandError;
+use crate::distribution::Release;
 use crate::host::{Host, HostError, Init};
 use crate::network::Addresses;
 use crate::sandbox::{FIVE_HOSTS, Sandbox, SandboxError};
-pub use shell::{ShellError, open_shell, run};
+pub use shell::{ShellError, open_shell, run, run_with};
 
 /// The URL of the tutorial's Git repository.
 pub const REPOSITORY: &str = "git@git.example:clusters.git";
@@ -60,14 +61,29 @@ impl Tutorial {
     /// # Errors
     /// If a part cannot be created. The others are removed.
     pub fn create(nico: &Path, hosts: &[(&str, u8)]) -> Result<Self, SandboxError> {
+        Self::create_with(nico, hosts, None)
+    }
+
+    /// Like [`Self::create`]. With a `release`, the flake of `nico init` runs that instead of a simulation.
+    ///
+    /// # Errors
+    /// If a part cannot be created. The others are removed.
+    pub fn create_with(
+        nico: &Path,
+        hosts: &[(&str, u8)],
+        release: Option<&Release>,
+    ) -> Result<Self, SandboxError> {
         let mut sandbox = Sandbox::create_with(nico, Addresses::Isolated)?;
+        if let Some(release) = release {
+            release.install(&mut sandbox)?;
+        }
         sandbox.add_hosts(&[hosts, &[(GIT_SERVER, 3)]].concat())?;
         let mut git_server = sandbox.take_last_host().expect("a host was added");
         prepare(&git_server, SERVE_GIT)?;
         git_server.power_off();
         git_server.set_init(Init::Sshd);
         git_server.power_on()?;
-        inputs::create(&sandbox)?;
+        inputs::create(&sandbox, release)?;
         workstation::create(&sandbox, &git_server)?;
         for host in sandbox.hosts() {
             prepare(host, NIXOS)?;

@@ -9,6 +9,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::block_in_place;
 
 use super::{HOSTS, PROGRAMS, REPOSITORY, Tutorial, workstation};
+use crate::distribution::Release;
 use crate::sandbox::SandboxError;
 use crate::state::{self, StateError};
 use crate::tools::{self, MissingTools};
@@ -41,11 +42,19 @@ pub enum ShellError {
 /// # Errors
 /// If the sandbox cannot be created or removed.
 pub async fn run(nico: &Path) -> Result<(), ShellError> {
+    run_with(nico, None).await
+}
+
+/// Like [`run`], with a real release for the machines.
+///
+/// # Errors
+/// If the sandbox cannot be created or removed.
+pub async fn run_with(nico: &Path, release: Option<&Release>) -> Result<(), ShellError> {
     tools::check(&[tools::FOR_CLUSTERS, PROGRAMS].concat())?;
     let stop = shutdown::on_signal(SecondSignal::ChangesNothing)?;
     let mut terminal_closed = signal(SignalKind::hangup())?;
     say("Starting the sandbox...");
-    let tutorial = block_in_place(|| Tutorial::create(nico, HOSTS))?;
+    let tutorial = block_in_place(|| Tutorial::create_with(nico, HOSTS, release))?;
     block_in_place(|| tutorial.boot_from_network()).map_err(SandboxError::from)?;
     if !stop.is_cancelled() {
         say(&greeting(&tutorial));

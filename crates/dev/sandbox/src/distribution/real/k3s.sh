@@ -20,6 +20,8 @@ sh "${0%/*}/../share/default-route.sh"
 set -- --pause-image=localhost/sandbox/pause:3.10 --flannel-iface=eth0 \
   --kubelet-arg=eviction-hard= --kubelet-arg=image-gc-high-threshold=100 \
   --kubelet-arg=fail-swap-on=false --kube-proxy-arg=oom-score-adj=0 "$@"
+# Since 1.35, the kubelet refuses cgroup v1 without this flag.
+[ "$(echo $k3s | cut -d. -f2)" -lt 35 ] || set -- --kubelet-arg=fail-cgroupv1=false "$@"
 if [ "$role" = server ]; then
   # As with kubeadm, workloads run on the workers.
   set -- --node-taint=node-role.kubernetes.io/control-plane:NoSchedule "$@"

@@ -1,14 +1,17 @@
 //! Real releases on the hosts of a sandbox, from binaries that the user provides.
 //!
 //! The flake is that of the simulation with another package. A binary brings its own containerd, and is
-//! mounted into the hosts. They have no Internet access, so RKE2 and k0s need their image archives in a
-//! directory `images` beside the binary.
+//! mounted into the hosts. They have no Internet access, so RKE2 needs its image archives in a directory
+//! `images` beside the binary. k0s gets images that are made from the [binaries for kubeadm](Kubeadm).
+
+mod k0s_images;
 
 use std::path::{Path, PathBuf};
 
 use super::{Distribution, set_version};
 use crate::command::{self, CommandError};
 use crate::containers::{Containers, ContainersError};
+use crate::kubeadm::{Kubeadm, KubeadmError};
 use crate::sandbox::{Sandbox, SandboxError};
 
 const FILES: &[(&str, &str)] = &[
@@ -49,6 +52,9 @@ pub enum ReleaseError {
     /// This machine cannot run containers.
     #[error(transparent)]
     Containers(#[from] ContainersError),
+    /// This machine lacks the binaries from which the images of k0s are made.
+    #[error(transparent)]
+    Kubernetes(#[from] KubeadmError),
 }
 
 /// A release of a distribution, and any later ones, on a machine that can run them.
@@ -57,6 +63,9 @@ pub struct Release {
     distribution: Distribution,
     containers: Containers,
     version: String,
+    binaries: Vec<PathBuf>,
+    /// Only for k0s.
+    tools: Option<Box<Kubeadm>>,
 }
 
 impl Release {
@@ -66,9 +75,17 @@ impl Release {
     /// The first requirement that is not met.
     pub fn detect(distribution: Distribution, binary: &Path) -> Result<Self, ReleaseError> {
         let (version, mounts) = inspect(distribution, binary)?;
+        let tools = (distribution == Distribution::K0s)
+            .then(Kubeadm::detect)
+            .transpose()?;
         let mut release = Self {
             distribution,
-            containers: Containers::detect()?,
+            containers: match &tools {
+                Some(tools) => tools.containers.clone(),
+                None => Containers::detect()?,
+            },
+            binaries: vec![],
+            tools: tools.map(Box::new),
             version,
         };
         release.mount(mounts);
@@ -85,6 +102,10 @@ impl Release {
         Ok(version)
     }
 
+    pub(crate) fn distribution(&self) -> Distribution {
+        self.distribution
+    }
+
     /// The version with which the flake starts, such as `1.34.3+k3s1`.
     pub fn version(&self) -> &str {
         &self.version
@@ -96,7 +117,10 @@ impl Release {
     /// # Errors
     /// When the base image or the flake cannot be written.
     pub fn install(&self, sandbox: &mut Sandbox) -> Result<(), SandboxError> {
-        sandbox.enable_containers(&self.containers)?;
+        let images = sandbox.enable_containers(&self.containers)?.images();
+        if let Some(tools) = &self.tools {
+            k0s_images::write(&images, &self.binaries, tools)?;
+        }
         // Every host of RKE2 unpacks the images of the control plane.
         if self.distribution == Distribution::Rke2 {
             let directory = sandbox.directory().to_string_lossy();
@@ -111,13 +135,14 @@ impl Release {
     }
 
     fn mount(&mut self, mounts: Mounts) {
+        self.binaries.extend(mounts.first().map(|it| it.0.clone()));
         for (source, target) in mounts {
             self.containers.mount(&source, &target);
         }
     }
 }
 
-/// Files of this machine, and their paths on the hosts.
+/// Files of this machine, and their paths on the hosts. The first one is the binary.
 type Mounts = Vec<(PathBuf, String)>;
 
 /// Returns the version of a binary and the files of its release.
@@ -140,7 +165,7 @@ fn inspect(distribution: Distribution, path: &Path) -> Result<(String, Mounts), 
     })?;
     let target = format!("/opt/releases/{version}");
     let mut mounts = vec![(binary, format!("{target}/{distribution}"))];
-    if distribution != Distribution::K3s {
+    if distribution == Distribution::Rke2 {
         let images = find(&path.with_file_name("images"))?;
         mounts.push((images, format!("{target}/images")));
     }
