@@ -147,9 +147,11 @@ async fn a_unit_that_crashed_counts_as_up_only_once_it_is_active() -> Result<()>
     }
     let one = start(&[]).await?;
     // The first run crashes. The second one starts for longer than a unit needs to count as
-    // steady, and crashes, too.
+    // steady, and crashes, too. As on a busy host, journald reads its last line only during the next run.
     let slow = "Type=notify\nRestart=always\nTimeoutStartSec=0\n\
-                ExecStart=/bin/sh -c 'mkdir /var/once || sleep 28; echo unknown flag; exit 1'";
+                ExecStartPre=/bin/systemctl kill --signal=CONT systemd-journald\n\
+                ExecStart=/bin/sh -c 'mkdir /var/once || { sleep 28; systemctl kill --signal=STOP systemd-journald; \
+                echo unknown flag; }; exit 1'";
     one.units(&[("slow", slow)])?;
     one.push("second", "")?;
     let message = one.reason("RolledBack").await?;

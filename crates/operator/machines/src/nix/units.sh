@@ -116,8 +116,12 @@ last_failure() {
 # loop may already have begun its next run.
 unit_log() {
   run=$(last_failure "$1" "$lately_seconds" | sed -n 's/^INVOCATION_ID=//p')
-  for match in ${run:+"_SYSTEMD_INVOCATION_ID=$run"} "_SYSTEMD_UNIT=$1"; do
-    lines=$(journalctl --quiet --boot --no-pager --output=cat --lines=6 "$match" 2>/dev/null)
+  # A busy journald credits the last lines of a run to the next one, but keeps them in their stream.
+  stream=$(journalctl --quiet --boot --no-pager --output=export --lines=1 "_SYSTEMD_INVOCATION_ID=$run" 2>/dev/null |
+    sed -n 's/^_STREAM_ID=/+ &/p')
+  for match in ${run:+"_SYSTEMD_INVOCATION_ID=$run $stream"} "_SYSTEMD_UNIT=$1"; do
+    # shellcheck disable=SC2086
+    lines=$(journalctl --quiet --boot --no-pager --output=cat --lines=6 $match 2>/dev/null)
     [ -n "$lines" ] || continue
     printf '%s logged:\n%s\n' "$1" "$lines"
     return
