@@ -6,7 +6,12 @@ use std::time::Duration;
 pub type Examination = Result<Vec<Component>, String>;
 
 /// Tells the name of an add-on from that of the node's own Pod of it.
-pub const ON_OTHER_NODES: &str = " on other nodes";
+pub const ON_OTHER_NODES: &str = " on other nodes, revision ";
+
+/// The name of a component as users know it.
+pub(crate) fn plain_name(name: &str) -> &str {
+    name.split_once(ON_OTHER_NODES).map_or(name, |it| it.0)
+}
 
 /// One part of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,7 +37,7 @@ pub enum Kind {
     StaticPod,
     /// The node's Pod of a DaemonSet.
     DaemonSet,
-    /// The Pods of a workload in `kube-system` on the other nodes. Its name ends with [`ON_OTHER_NODES`].
+    /// The Pods of a workload in `kube-system` on the other nodes. Its name ends with [`ON_OTHER_NODES`] and its revision.
     Addon,
 }
 
@@ -48,6 +53,14 @@ pub enum State {
 }
 
 impl Component {
+    /// The name that all revisions of an add-on share.
+    pub(crate) fn family(&self) -> &str {
+        self.name
+            .split_inclusive(ON_OTHER_NODES)
+            .next()
+            .unwrap_or_default()
+    }
+
     /// A sentence about the component.
     pub(crate) fn describe(&self, predicate: &str) -> String {
         let name = &self.name;
@@ -55,10 +68,7 @@ impl Component {
             Kind::Unit => format!("{name} {predicate}"),
             Kind::Test => format!("{predicate} ({name})"),
             Kind::StaticPod => format!("the static Pod {name} {predicate}"),
-            Kind::Addon => format!(
-                "the Pod of {} {predicate}",
-                name.trim_end_matches(ON_OTHER_NODES)
-            ),
+            Kind::Addon => format!("the Pod of {} {predicate}", plain_name(name)),
             Kind::DaemonSet => format!("the Pod of DaemonSet {name} {predicate}"),
         }
     }

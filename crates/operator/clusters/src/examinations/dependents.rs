@@ -129,6 +129,7 @@ fn addon(mut replicas: Vec<Replica<'_>>) -> Option<Component> {
     });
     let restarts: i32 = replicas.iter().map(Replica::restarts).sum();
     Some(Component {
+        name: format!("{}{newest}", replicas.first()?.component.name),
         state: down.unwrap_or(State::Up(format!("{newest}.{restarts}"))),
         restarted: replicas
             .iter()

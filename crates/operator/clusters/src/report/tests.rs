@@ -506,7 +506,7 @@ fn without_an_etcd_leader_no_node_is_blamed_or_counted_as_ready() {
     let members =
         ["cp-01", "cp-02", "cp-03"].map(|it| json!({"id": "1", "name": it, "healthy": false}));
     let explanation = explain(&world, |it| {
-        it.etcd = from_value(json!({"members": members})).unwrap()
+        it.etcd = from_value(json!({"members": members})).unwrap();
     });
     assert_eq!(
         explanation.notices[0].what,

@@ -5,11 +5,15 @@
 use std::time::Duration;
 
 use nico_api::kubernetes_cluster::RolloutStrategy;
-use nico_api::node_change::health_check::{Baseline, HealthCheck, Runs};
+use nico_api::node_change::health_check::{Baseline, Effect, HealthCheck, Runs};
 
-use crate::observed::components::{Component, Kind, ON_OTHER_NODES, State};
+use crate::observed::components::{Component, Kind, State, plain_name};
 
 use super::readiness::MachineState;
+use super::settings;
+
+/// Among the working components, stands for each revision of an add-on that is not listed as broken.
+const ALL_ADDONS: &str = "all add-ons";
 
 /// A check takes up to two Lease renewals longer than `minHealthyTime`.
 const LEASE_DELAYS: Duration = Duration::from_secs(20);
@@ -21,7 +25,12 @@ pub(crate) fn for_update(machine: &MachineState, strategy: &RolloutStrategy) -> 
         return machine.record.health_check.before.clone();
     }
     let components = machine.host.components.as_ref()?.as_ref().ok()?;
-    machine.is_comparable().then(|| of(components, strategy))
+    let mut baseline = machine.is_comparable().then(|| of(components, strategy))?;
+    // Such a commit answers for the add-ons that it adds or changes, even if they were only starting before.
+    if settings::effects(machine).contains(&Effect::ClusterWide) {
+        baseline.working.insert(ALL_ADDONS.to_owned());
+    }
+    Some(baseline)
 }
 
 /// The reason why the baseline of a serving machine cannot be read.
@@ -58,12 +67,13 @@ fn of(components: &[Component], strategy: &RolloutStrategy) -> Baseline {
     let mut baseline = Baseline::default();
     for component in components {
         let is_steady = component.restarted.is_none_or(|since| since >= needed);
-        let names = match (&component.state, is_steady) {
-            (State::Up(_), true) => &mut baseline.working,
-            (State::Stopped, true) => continue,
-            (State::Down(_), _) | (_, false) => &mut baseline.broken,
-        };
-        names.insert(component.name.clone());
+        // A recent restart excuses only the current revision of an add-on.
+        if matches!(component.state, State::Up(_)) && (is_steady || component.kind == Kind::Addon) {
+            baseline.working.insert(component.family().to_owned());
+        }
+        if !is_steady || matches!(component.state, State::Down(_)) {
+            baseline.broken.insert(component.name.clone());
+        }
         if component.kind == Kind::Test && matches!(component.state, State::Down(_)) {
             baseline.skipped.push(component.name.clone());
         }
@@ -83,10 +93,14 @@ fn required<'a>(
     strategy: &RolloutStrategy,
 ) -> impl Iterator<Item = &'a Component> {
     components.iter().filter(|it| {
-        let is_added = matches!(it.kind, Kind::Unit | Kind::StaticPod)
-            && it.state != State::Stopped
-            && !before.broken.contains(&it.name);
-        (is_added || before.working.contains(&it.name)) && !is_exempt(&it.name, strategy)
+        let is_added = match it.kind {
+            Kind::Unit | Kind::StaticPod => it.state != State::Stopped,
+            Kind::Addon => before.working.contains(ALL_ADDONS),
+            Kind::Test | Kind::DaemonSet => false,
+        };
+        (is_added || before.working.contains(it.family()))
+            && !before.broken.contains(&it.name)
+            && !is_exempt(&it.name, strategy)
     })
 }
 
@@ -121,7 +135,7 @@ fn compare(
 }
 
 pub(crate) fn is_exempt(name: &str, strategy: &RolloutStrategy) -> bool {
-    let name = name.trim_end_matches(ON_OTHER_NODES);
+    let name = plain_name(name);
     let mut patterns = strategy.exempt_from_health_check.iter();
     patterns.any(|pattern| match pattern.strip_suffix('*') {
         Some(prefix) => name.starts_with(prefix),
@@ -225,6 +239,39 @@ mod tests {
                 &strategy,
             );
             assert_eq!(problem.is_some(), blocks, "{pattern}");
+        }
+    }
+
+    #[test]
+    fn a_recent_restart_does_not_excuse_the_next_revision_of_an_addon() {
+        let strategy = RolloutStrategy::default();
+        let proxy = |revision: u8, state: &State| {
+            [Component {
+                kind: Kind::Addon,
+                name: format!(
+                    "kube-proxy{}{revision}",
+                    crate::observed::components::ON_OTHER_NODES
+                ),
+                state: state.clone(),
+                restarted: Some(Duration::ZERO),
+            }]
+        };
+        let (up, down) = (State::Up(String::new()), State::Down("crashes".to_owned()));
+        for (before, revision, expected) in [
+            (&up, 1, None),
+            (&up, 2, Some("the Pod of kube-proxy crashes")),
+            (&down, 2, None),
+        ] {
+            let mut baseline = of(&proxy(1, before), &strategy);
+            assert_eq!(
+                compare(&baseline, &proxy(revision, &down), None, &strategy).as_deref(),
+                expected
+            );
+            baseline.working.insert(ALL_ADDONS.to_owned());
+            assert_eq!(
+                compare(&baseline, &proxy(revision, &down), None, &strategy).is_some(),
+                revision == 2
+            );
         }
     }
 }
