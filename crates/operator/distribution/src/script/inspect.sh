@@ -124,6 +124,7 @@ token_on_disk() {
 # Prints the error with which the service or one of its programs has just exited. The status is no place for a whole
 # log line, which may list flags.
 last_fatal_error() {
+  # shellcheck disable=SC2016
   timeout 1 journalctl --quiet --output=cat --lines=3000 --since=-30s "_SYSTEMD_UNIT=${units%% *}.service" 2>/dev/null |
     grep -aoE 'level=fatal msg=.*|unknown flag: --[[:alnum:]-]+|flag provided but not defined: -[[:alnum:]-]+' |
     sed -En '${s/^level=fatal msg="?//; s/"$//; s/K10[^ ]*/.../g; s,[^ /]*:[^ ]*@,...@,g; p;}' | tr -cd '[:print:]' | cut -c1-200

@@ -68,6 +68,7 @@ survey() {
   printf 'restore-system: ' && yes_if has_units_of "$distribution"
   # Since 1.33, a k0s worker has the CA only in its kubeconfig.
   if [ "$distribution" = k0s ] && [ ! -s "$ca" ] && [ -s "$base/kubelet.conf" ]; then
+    # shellcheck disable=SC2034
     ca=$(kubeconfig=$base/kubelet.conf && credential certificate-authority)
   fi
   [ ! -f "$ca" ] || [ ! -s "$ca" ] || echo "restore-ca: $(sha256sum <"$ca")"
