@@ -155,6 +155,7 @@ async fn an_interrupted_demo_leaves_nothing_and_does_not_claim_success() -> Resu
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn an_impatient_user_does_not_keep_the_demo_from_cleaning_up() -> Result<()> {
     if skipped() {
         return Ok(());
@@ -252,6 +253,7 @@ async fn on_real_kubernetes_a_good_commit_rolls_out_and_a_bad_one_is_contained()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn the_containers_of_a_killed_demo_are_removed_by_clean() -> Result<()> {
     if kubeadm_or_skip().is_none() {
         return Ok(());

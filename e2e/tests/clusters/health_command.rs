@@ -83,6 +83,7 @@ impl Watch {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_rollout_a_bad_commit_and_a_machine_that_is_off_are_told_in_plain_words() -> Result<()> {
     if skipped() {
         return Ok(());

@@ -7,8 +7,12 @@ use serde_json::json;
 use crate::recovery::cluster::{Cluster, Kind};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn kubeadm_nodes_follow_their_machines_and_register_with_a_taint() -> Result<()> {
-    Cluster::run(Kind::SmallKubeadm, &["w-01"], declare).await
+    Cluster::run(Kind::SmallKubeadm, &["w-01"], async |it| {
+        declare(it, "NoExecute").await
+    })
+    .await
 }
 
 async fn expect(cluster: &Cluster<'_>, present: &[&str], absent: &[&str]) -> Result<()> {
@@ -31,9 +35,11 @@ async fn expect(cluster: &Cluster<'_>, present: &[&str], absent: &[&str]) -> Res
     Ok(())
 }
 
-async fn declare(cluster: &mut Cluster<'_>) -> Result<()> {
+pub async fn declare(cluster: &mut Cluster<'_>, effect: &str) -> Result<()> {
+    // The simulated kubelet registers without taints.
+    let is_real = cluster.kind == Kind::SmallKubeadm;
     cluster
-        .patch(json!({"startupTaint": true, "failureDomainLabel": "rack"}))
+        .patch(json!({"startupTaint": is_real, "failureDomainLabel": "rack"}))
         .await?;
     cluster.settle("switched on").await?;
     let generation = cluster
@@ -43,7 +49,7 @@ async fn declare(cluster: &mut Cluster<'_>) -> Result<()> {
         .await?
         .metadata
         .generation;
-    let node = json!({"labels": {"node-role.kubernetes.io/storage": ""}, "taints": [{"key": "disks", "effect": "NoExecute"}]});
+    let node = json!({"labels": {"node-role.kubernetes.io/storage": ""}, "taints": [{"key": "disks", "effect": effect}]});
     cluster
         .patch_machine(
             "w-01",
@@ -53,12 +59,14 @@ async fn declare(cluster: &mut Cluster<'_>) -> Result<()> {
     let declared = ["storage", "disks", "cellar"];
     expect(cluster, &declared, &["unschedulable"]).await?;
 
-    cluster.lab.stack.stop_operator();
-    cluster.kubectl("cp-01", "delete node w-01").await?;
-    cluster.on("w-01", "systemctl restart kubelet")?;
-    expect(cluster, &["uninitialized"], &declared).await?;
-    cluster.lab.restart_operator()?;
-    expect(cluster, &declared, &["uninitialized"]).await?;
+    if is_real {
+        cluster.lab.stack.stop_operator();
+        cluster.kubectl("cp-01", "delete node w-01").await?;
+        cluster.on("w-01", "systemctl restart kubelet")?;
+        expect(cluster, &["uninitialized"], &declared).await?;
+        cluster.lab.restart_operator()?;
+        expect(cluster, &declared, &["uninitialized"]).await?;
+    }
 
     cluster
         .kubectl("cp-01", "label node w-01 own-label=1")

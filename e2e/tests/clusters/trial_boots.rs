@@ -69,6 +69,7 @@ fn panics(cluster: &Cluster<'_>) -> [String; 2] {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_bad_kernel_reaches_one_node_and_a_power_cut_needs_nobody() -> Result<()> {
     run(async |cluster| {
         push_kernel(cluster, "panics", "IfNeeded").await?;

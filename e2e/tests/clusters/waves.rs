@@ -8,8 +8,17 @@ use crate::etcd_rollouts::preview::plan;
 use crate::recovery::cluster::{Cluster, Kind};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_readme_needs_no_host_and_a_motd_no_drain() -> Result<()> {
-    Cluster::run(Kind::SingleK3s, &["w-01", "w-02", "w-03"], push_commits).await
+async fn labels_and_a_readme_need_no_host_and_a_motd_no_drain() -> Result<()> {
+    Cluster::run(
+        Kind::SingleK3s,
+        &["w-01", "w-02", "w-03"],
+        async |cluster| {
+            crate::nodes::declare(cluster, "NoSchedule").await?;
+            cluster.patch(json!({"failureDomainLabel": null})).await?;
+            push_commits(cluster).await
+        },
+    )
+    .await
 }
 
 async fn push_commits(cluster: &mut Cluster<'_>) -> Result<()> {

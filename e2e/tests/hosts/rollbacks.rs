@@ -18,6 +18,7 @@ async fn annotate(one: &OneHost, key: &str, value: &str) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_check_against_downgrades_does_not_block_a_rollback() -> Result<()> {
     if skipped() {
         return Ok(());
@@ -52,6 +53,7 @@ async fn a_check_against_downgrades_does_not_block_a_rollback() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_switch_that_stops_halfway_with_the_code_of_a_taken_lock_is_rolled_back_at_once()
 -> Result<()> {
     if skipped() {
@@ -75,6 +77,7 @@ async fn a_switch_that_stops_halfway_with_the_code_of_a_taken_lock_is_rolled_bac
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_unit_that_does_not_come_back_with_the_rollback_is_named() -> Result<()> {
     if skipped() {
         return Ok(());
@@ -110,6 +113,7 @@ async fn a_service_whose_first_crash_comes_late_is_rolled_back() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_rollback_returns_to_the_system_of_a_manual_switch_that_was_waited_for() -> Result<()> {
     if skipped() {
         return Ok(());

@@ -36,6 +36,7 @@ struct Tally {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn an_operator_that_is_killed_in_any_step_leaves_what_the_next_one_ends() -> Result<()> {
     if skipped() {
         return Ok(());

@@ -107,6 +107,7 @@ async fn a_unit_that_failed_before_undoes_no_change_and_is_named() -> Result<()>
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_crash_loop_that_is_seen_at_some_moments_undoes_nothing() -> Result<()> {
     if skipped() {
         return Ok(());
@@ -184,6 +185,7 @@ async fn a_slow_unit_is_waited_for_and_a_background_job_is_not() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_unit_that_an_earlier_attempt_broke_fails_the_configuration_until_it_works() -> Result<()>
 {
     if skipped() {
@@ -245,6 +247,7 @@ async fn a_host_that_boots_is_waited_for_so_that_new_units_start() -> Result<()>
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_part_of_the_activation_script_that_fails_is_told_and_undoes_nothing() -> Result<()> {
     if skipped() {
         return Ok(());
@@ -278,6 +281,7 @@ async fn a_part_of_the_activation_script_that_fails_is_told_and_undoes_nothing()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn what_a_running_system_refuses_comes_with_the_next_reboot() -> Result<()> {
     if skipped() {
         return Ok(());

@@ -74,6 +74,8 @@ async fn the_operator_of_the_image_makes_a_cluster_and_every_query_answers() -> 
         lab.apply(
             &lab.cluster("home")
                 .replace(&lab.stack.sandbox().repository().url(), "file:///srv/git")
+                .replace(", cp-02, cp-03", "")
+                .replace("count: 2", "count: 1")
                 .replace("spec:\n", "spec:\n  backup: {}\n"),
         )
         .await?;

@@ -79,6 +79,7 @@ fn server_id(objects: &[String]) -> Result<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn killed_at_any_write_of_a_backup_or_a_restore_nothing_is_lost() -> Result<()> {
     if skipped_without(&[("strace", "strace")]) {
         return Ok(());

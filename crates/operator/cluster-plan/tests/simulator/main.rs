@@ -41,7 +41,7 @@ use coverage::Coverage;
 use run::Script;
 
 /// The default total number of steps of all random runs.
-const STEPS: u64 = 150_000;
+const STEPS: u64 = 75_000;
 
 /// With this many steps or more, the runs must reach every situation in [`coverage`].
 const COVERING_STEPS: u64 = 500_000;

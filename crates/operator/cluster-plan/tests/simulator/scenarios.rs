@@ -14,7 +14,7 @@ use nico_api::machine_operation::OperationType;
 use nico_api::names::MachineName;
 
 use crate::coverage::Situation;
-use crate::events::Distribution::{K0s, K3s, Kubeadm, Unknown};
+use crate::events::Distribution::{self, K0s, K3s, Kubeadm, Unknown};
 use crate::events::{Choice, Component, Event, Plane, Quality, Setup};
 use crate::run::Script;
 use crate::world::World;
@@ -70,8 +70,18 @@ fn push_that_breaks(component: Component, after: i64) -> Event {
 fn clusters_of_every_size_upgrade_without_faults() {
     let small = [(1, 0), (1, 1), (2, 0), (3, 0)];
     let small = [K3s, Kubeadm, K0s, Unknown].map(|it| small.map(|size| (it, size)));
-    let large = [(Kubeadm, (3, 50)), (K3s, (5, 200))];
-    for (distribution, (control_planes, workers)) in small.into_iter().flatten().chain(large) {
+    upgrade(small.as_flattened());
+    upgrade(&[(Kubeadm, (3, 50))]);
+}
+
+#[test]
+#[ignore = "run it with ./scripts/test --long"]
+fn a_cluster_of_205_nodes_upgrades_without_faults() {
+    upgrade(&[(K3s, (5, 200))]);
+}
+
+fn upgrade(clusters: &[(Distribution, (usize, usize))]) {
+    for &(distribution, (control_planes, workers)) in clusters {
         let setup = Setup::one_cluster(distribution, control_planes, workers);
         let events = [Event::Push(0, Quality::Upgrade)];
         play(&setup, &events, Situation::ControlPlaneUpdated);

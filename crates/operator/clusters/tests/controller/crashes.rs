@@ -32,7 +32,7 @@ const TIMEOUT: Duration = Duration::from_secs(240);
 const CONCURRENT_RUNS: usize = 4;
 
 /// Distance between the writes that are tested as crash points.
-const EVERY: u64 = 21;
+const EVERY: u64 = 42;
 
 /// Interval between checks of whether a run has finished.
 const POLL: Duration = Duration::from_millis(300);

@@ -219,6 +219,7 @@ async fn a_rejected_or_corrupt_kubeconfig_is_replaced_immediately() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_kubeconfig_that_is_rejected_for_a_minute_without_a_replacement_is_reported() {
     let (lab, _operator) = ready(|_| None).await;
     let elsewhere = ControlPlane::start_embedded().await.unwrap();
