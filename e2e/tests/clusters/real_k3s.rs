@@ -85,3 +85,10 @@ async fn a_restart_renews_the_certificates() -> Result<()> {
     })
     .await
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs NICO_E2E_K3S"]
+async fn encrypted_secrets_are_restored_on_a_new_machine() -> Result<()> {
+    ensure!(Kind::SingleK3s.is_release(), "NICO_E2E_K3S is not set");
+    Cluster::run(Kind::SingleK3s, &["w-01"], steps::restore_onto_new_machines).await
+}
