@@ -40,6 +40,7 @@ for interface in /sys/class/net/cni0/brif/* cni0 flannel.1; do
   [ ! -e "/sys/class/net/$interface" ] || ip link delete "$interface"
 done
 rm -rf /var/lib/cni
-for family in iptables ip6tables; do
+# A build of k3s may bring the legacy iptables, and the host may have the other kind.
+for family in iptables ip6tables iptables-legacy ip6tables-legacy; do
   "$family-save" | grep -v -i -e KUBE- -e CNI- -e flannel | "$family-restore"
 done
