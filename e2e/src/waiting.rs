@@ -15,8 +15,10 @@ use serde_json::Value;
 /// Far more than anything takes: what is not there by then does not come.
 const DEADLINE: Duration = Duration::from_secs(180);
 
-/// Between two looks, however long one takes: some states of a host are short.
-const PERIOD: Duration = Duration::from_millis(100);
+/// The time until the next look. A costly one must not take a core from what it waits for, but some states of a host are short.
+fn pause(took: Duration) -> Duration {
+    (took * 5).clamp(Duration::from_millis(100), Duration::from_millis(600))
+}
 
 /// Looks until `look` gives something.
 ///
@@ -26,11 +28,9 @@ pub async fn eventually<T>(
     what: &str,
     mut look: impl AsyncFnMut() -> Result<Option<T>>,
 ) -> Result<T> {
-    let seen = poll(
-        DEADLINE,
-        |_| PERIOD,
-        async || look().await?.context("it has not come"),
-    )
+    let seen = poll(DEADLINE, pause, async || {
+        look().await?.context("it has not come")
+    })
     .await;
     let seen = seen.map_err(|last| last.unwrap_or_else(|| anyhow!("no look has ended")));
     seen.with_context(|| format!("waited {} s for: {what}", DEADLINE.as_secs()))

@@ -126,6 +126,7 @@ async fn a_systemd_that_starts_nothing_is_done_without() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_host_without_systemd_and_setsid_keeps_the_guard_by_nohup() -> Result<()> {
     if skipped() {
         return Ok(());

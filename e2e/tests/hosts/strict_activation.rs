@@ -162,6 +162,7 @@ async fn a_unit_that_crashed_counts_as_up_only_once_it_is_active() -> Result<()>
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_slow_unit_is_waited_for_and_a_background_job_is_not() -> Result<()> {
     if skipped() {
         return Ok(());
@@ -210,6 +211,7 @@ async fn a_unit_that_an_earlier_attempt_broke_fails_the_configuration_until_it_w
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_host_that_boots_is_waited_for_so_that_new_units_start() -> Result<()> {
     if skipped() {
         return Ok(());

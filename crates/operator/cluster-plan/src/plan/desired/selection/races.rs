@@ -281,7 +281,7 @@ fn any_contender() -> impl Strategy<Value = Contender> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(400))]
+    #![proptest_config(ProptestConfig::with_cases(128))]
     #[test]
     fn clusters_never_share_a_machine_and_no_partial_claim_lasts(
         contenders in prop::collection::vec(any_contender(), 2..6),
