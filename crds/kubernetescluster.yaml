@@ -438,6 +438,16 @@ spec:
                 nullable: true
                 pattern: ^((https?|ssh|file)://[^\s]+|[A-Za-z0-9._-]+@[A-Za-z0-9._-]+:[^\s]+)?$
                 type: string
+              ignoredPaths:
+                description: |-
+                  Files and directories that the flake does not read, relative to the root of the repository. `*` matches any text,
+                  including `/`. A commit that changes only these is not evaluated.
+                items:
+                  maxLength: 256
+                  minLength: 1
+                  type: string
+                maxItems: 64
+                type: array
               installMode:
                 default: Auto
                 description: |-
@@ -1505,17 +1515,21 @@ spec:
                 type: object
               history:
                 description: >-
-                  The last 20 commits that were deployed, newest first. The first is the desired
-                  commit.
+                  The last 20 deployments, newest first. The first is that of the desired commit.
+                  A commit that changes no system adds none.
                 items:
-                  description: The deployment of one commit.
+                  description: The deployment of one set of systems.
                   properties:
                     commit:
-                      description: Git commit.
+                      description: The latest Git commit with these systems.
                       type: string
                     finishedAt:
                       description: Time at which the deployment succeeded, failed or was superseded.
                       format: date-time
+                      nullable: true
+                      type: string
+                    introducedBy:
+                      description: The commit that introduced these systems. Absent if that is `commit`.
                       nullable: true
                       type: string
                     kubernetesVersion:
@@ -1628,6 +1642,11 @@ spec:
                   - message
                   type: object
                 type: array
+              pendingTaints:
+                description: "`NoExecute` taints that wait for `nico approve`, each as `MACHINE/KEY:NoExecute`."
+                items:
+                  type: string
+                type: array
               phase:
                 description: Lifecycle phase of a cluster.
                 enum:
@@ -1712,6 +1731,12 @@ spec:
                 description: The revision that every node runs.
                 nullable: true
                 properties:
+                  appliedCommit:
+                    description: >-
+                      The earlier commit with the same systems that the machines report. Absent if
+                      they report `commit`.
+                    nullable: true
+                    type: string
                   commit:
                     description: Git commit.
                     type: string
@@ -1740,8 +1765,8 @@ spec:
                     type: string
                   insteadOf:
                     description: >-
-                      The commit that the cluster's `ref` resolves to. The rollback ends when that
-                      changes.
+                      The commit that was rolled back. The rollback ends when the cluster's `ref` has
+                      other systems than this commit.
                     type: string
                 required:
                 - commit
@@ -1817,6 +1842,8 @@ spec:
                         - NodeReady
                         - Gate
                         - PodStart
+                        - Watch
+                        - Revert
                         type: string
                     required:
                     - attempt
@@ -1903,6 +1930,58 @@ spec:
                 items:
                   type: string
                 type: array
+              source:
+                description: The commits that have the current systems.
+                nullable: true
+                properties:
+                  changedFiles:
+                    default: Ignored
+                    description: The files that have changed from `commit` to `latestCommit`.
+                    enum:
+                    - Ignored
+                    - Other
+                    - Nix
+                    type: string
+                  commit:
+                    default: ""
+                    description: The commit from which the machines get them.
+                    type: string
+                  configurationHash:
+                    default: ""
+                    description: >-
+                      Hash (`sha256:…`) of the generated configuration with which the commits were
+                      compared.
+                    type: string
+                  introducedBy:
+                    default: ""
+                    description: The commit that introduced the systems.
+                    type: string
+                  latestCommit:
+                    default: ""
+                    description: The latest commit that is known to have them.
+                    type: string
+                  retriedStep:
+                    description: The steps at which an update can fail, in order.
+                    enum:
+                    - Source
+                    - Files
+                    - Evaluate
+                    - Build
+                    - Install
+                    - Copy
+                    - Apply
+                    - Drain
+                    - Activate
+                    - Confirm
+                    - Record
+                    - NodeReady
+                    - Gate
+                    - PodStart
+                    - Watch
+                    - Revert
+                    nullable: true
+                    type: string
+                type: object
               unhealthyNodes:
                 description: Machines whose Node is missing or not Ready.
                 items:

@@ -238,15 +238,21 @@ async fn control(
         metrics.machines,
         evaluator.clone(),
     );
+    let comparer = evaluator.clone();
+    let compare: nico_clusters::evaluations::Comparer = Arc::new(move |request| {
+        let comparer = comparer.clone();
+        Box::pin(async move { comparer.compare(&request).await })
+    });
     let evaluate: nico_clusters::evaluations::Evaluator = Arc::new(move |configurations| {
         let evaluator = evaluator.clone();
         Box::pin(async move { evaluator.evaluate(&configurations).await })
     });
-    let clusters = nico_clusters::run_with_evaluator(
+    let clusters = nico_clusters::run_with_comparer(
         context.clone(),
         arguments.clusters(),
         metrics.clusters,
         evaluate,
+        compare,
     );
     let backups = async {
         nico_backups::run(context.clone(), arguments.backups()).await;

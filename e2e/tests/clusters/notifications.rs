@@ -141,7 +141,7 @@ async fn report(cluster: &mut Cluster<'_>) -> Result<()> {
         "a test",
         "rolled back",
         "is deployed",
-        "w-01 is not ready",
+        "w-01 is not ready after the update to",
         "w-01 is back",
     ];
     ensure!(

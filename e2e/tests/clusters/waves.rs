@@ -122,5 +122,77 @@ async fn push_commits(cluster: &mut Cluster<'_>) -> Result<()> {
             .await?;
         ensure!(drains().await? == is_drained && cluster.on("w-02", "cat /etc/motd")? == "hello");
     }
+    commit_applications(cluster).await
+}
+
+/// The rollout has failed. Neither a commit that is evaluated nor one that is ignored retries it.
+async fn commit_applications(cluster: &Cluster<'_>) -> Result<()> {
+    let repository = cluster.lab.stack.sandbox().repository();
+    let generation = async || {
+        anyhow::Ok(
+            cluster
+                .lab
+                .configurations()
+                .get("home-w-01")
+                .await?
+                .metadata
+                .generation,
+        )
+    };
+    let before = generation().await?;
+    let failed = cluster
+        .wait_for("the failure", async |it| Ok(it.history.clone()))
+        .await?;
+    for (file, text) in [
+        ("web.yaml", "replicas: 2"),
+        ("k3s.nix", "this would not evaluate"),
+    ] {
+        repository.write(file, text)?;
+        let commit = repository.commit("Update an application")?;
+        // A new reference is fetched at once, without the retry that `nico reconcile` would be.
+        cluster
+            .patch(json!({"ref": commit, "ignoredPaths": ["*k3s.nix"]}))
+            .await?;
+        let history = cluster
+            .wait_for("the commit", async |it| {
+                (it.history[0].commit == commit)
+                    .then(|| it.history.clone())
+                    .context("not compared")
+            })
+            .await?;
+        ensure!(
+            history.len() == failed.len() && history[0].finished_at == failed[0].finished_at,
+            "{history:?}"
+        );
+        cluster
+            .wait_for_notice(&format!(
+                "{:.7} failed to activate on w-01",
+                failed[0].commit
+            ))
+            .await?;
+    }
+    ensure!(generation().await? == before);
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn a_node_that_fails_after_its_health_check_takes_the_commit_back_everywhere() -> Result<()> {
+    Cluster::run(Kind::SingleK3s, &["w-01", "w-02"], async |cluster| {
+        // The soak of w-02 keeps the rollout open.
+        let first = json!({"name": "first", "machineSelector": {"matchLabels": {"first": "true"}}, "soakTime": "0s"});
+        cluster.patch_machine("w-01", json!({"metadata": {"labels": {"first": "true"}}})).await?;
+        cluster.patch(json!({"rollout": {"workerGroups": [first], "soakTime": "1h"}})).await?;
+        let repository = cluster.lab.stack.sandbox().repository();
+        repository.write("k3s.nix", &repository.read("k3s.nix")?.replacen("\nin\n{", "\nin\n{ etc.motd = \"fatal\";", 1))?;
+        let commit = cluster.lab.push("home", "Add a motd").await?;
+        cluster.wait_for_notice("the update of w-02 is being verified").await?;
+        cluster.on("w-01", "systemctl stop k3s")?;
+        cluster.wait_for_notice(&format!("{commit:.7} failed after the health check on w-01, which was rolled back")).await?;
+        cluster.wait_for("the previous system everywhere", async |it| {
+            ensure!(it.rollout.iter().all(|it| it.current.is_empty()));
+            ["cp-01", "w-01", "w-02"].iter().try_for_each(|host| cluster.on(host, "! grep -qs fatal /etc/motd").map(drop))
+        }).await
+    })
+    .await
 }

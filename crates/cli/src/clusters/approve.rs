@@ -1,4 +1,4 @@
-//! `nico approve`: confirms the pending removals of a protected cluster, or a change of critical settings.
+//! `nico approve`: confirms the pending removals or taints of a protected cluster, or a change of critical settings.
 
 use anyhow::ensure;
 use clap::Args;
@@ -13,9 +13,10 @@ use super::announce;
 use crate::connection::{Connection, Management, cluster_name};
 use crate::output::Screen;
 
-/// Approve the removal of machines, or a critical setting.
+/// Approve the removal of machines, a taint, or a critical setting.
 ///
-/// With `deletionProtection`, a change waits if it removes a node with local volumes, or most machines of a role. In any
+/// With `deletionProtection`, a change waits if it removes a node with local volumes or most machines of a role, or if
+/// `NoExecute` taints would empty most Nodes. In any
 /// cluster, a commit waits if it changes a setting that cannot be changed node by node. This command lists the
 /// consequences, and asks. If the change was a mistake, revert it instead.
 #[derive(Args)]
@@ -41,12 +42,15 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let cluster = management.cluster(name).await?;
     let status = cluster.status.clone().unwrap_or_default();
     let pending = status.pending_removals;
+    if pending.is_empty() && !status.pending_taints.is_empty() {
+        return approve_taints(&arguments, &management, &cluster, &status.pending_taints).await;
+    }
     if let Some(settings) = status.critical_settings.filter(|_| pending.is_empty()) {
         return approve_settings(&arguments, &management, &cluster, &settings.changes).await;
     }
     ensure!(
         !pending.is_empty(),
-        "no removal from cluster {name} waits for approval, and no setting does"
+        "no removal from cluster {name} waits for approval, and no taint or setting does"
     );
     let mut consequences = vec![format!(
         "These machines will leave cluster {name} at {}, and their Kubernetes data will be erased:",
@@ -65,6 +69,36 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     management.record(&cluster, "RemovalApproved", note).await;
     Ok(Screen::new().say(&format!(
         "Approved. Follow the removal with `nico status {name} --watch`."
+    ))?)
+}
+
+async fn approve_taints(
+    arguments: &Arguments,
+    management: &Management,
+    cluster: &KubernetesCluster,
+    taints: &[String],
+) -> anyhow::Result<()> {
+    let name = &arguments.cluster;
+    let mut consequences = vec![format!(
+        "Most Nodes of cluster {name} at {} will evict every Pod that does not tolerate their taints:",
+        management.url
+    )];
+    consequences.extend(
+        taints
+            .iter()
+            .map(|it| format!("  {}", printable(&it.replacen('/', "  ", 1)))),
+    );
+    announce(&consequences, "Taint these Nodes?", arguments.yes)?;
+    edits::approve_removals(&management.api(), name, taints).await?;
+    management
+        .record(
+            cluster,
+            "TaintApproved",
+            format!("approved {}", taints.join(", ")),
+        )
+        .await;
+    Ok(Screen::new().say(&format!(
+        "Approved. Follow the change with `nico status {name} --watch`."
     ))?)
 }
 

@@ -43,7 +43,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
 
 /// Adds the author and the subject, if the repository in the current directory has the commit.
 pub(super) fn with_details(deployment: HistoryEntry) -> Entry {
-    let details = deployment.commit.parse().ok().and_then(|it| details(&it));
+    let details = deployment.name().parse().ok().and_then(|it| details(&it));
     let (author, subject) = details.unzip();
     Entry {
         deployment,

@@ -22,7 +22,7 @@ const ACKNOWLEDGMENT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Roll a cluster back to the previous commit.
 ///
-/// Pins the cluster to the last commit that every node ran, until a newer commit arrives. Git is not changed. The
+/// Pins the cluster to the last commit that every node ran, until a newer commit changes a system. Git is not changed. The
 /// rollback is an ordinary rollout, with the same drains and checks. It restores the nodes' systems, but neither
 /// the manifests nor any data.
 ///
@@ -92,7 +92,7 @@ fn consequences(
     let name = cluster.name_any();
     let describe = |entry: &HistoryEntry| {
         let description = history::with_details(entry.clone()).description();
-        let line = format!("{} {:?}", short(&entry.commit), entry.result);
+        let line = format!("{} {:?}", short(entry.name()), entry.result);
         description.map_or(line.clone(), |it| format!("{line}: {it}"))
     };
     let mut lines = vec![
@@ -102,7 +102,7 @@ fn consequences(
         ),
         format!("  from {}", describe(&proposal.current)),
         format!("  to   {}", describe(&proposal.target)),
-        "It stays there until a newer commit arrives. Manifests and data are not rolled back."
+        "It stays there until a newer commit changes a system. Manifests and data are not rolled back."
             .to_owned(),
     ];
     if proposal.target.result != HistoryResult::Succeeded {

@@ -35,6 +35,8 @@ pub const FAILED_ROLLOUT: &str = "nico.homystack.com/failed-rollout";
 /// Annotation on a NixosConfiguration or a MachineOperation: the evidence collected so far that
 /// the node is healthy after its change, as JSON.
 pub const HEALTH_CHECK: &str = "nico.homystack.com/health-check";
+/// Annotation on a NixosConfiguration: the watch over its node, from its update to the end of the rollout, as JSON.
+pub const WATCH: &str = "nico.homystack.com/watch";
 
 /// Annotation on a NixosConfiguration: the control plane node that the machine joins if it starts
 /// with an empty disk. The machine's `cluster.nix` contains the same name.
@@ -179,8 +181,9 @@ pub const RESTORE: &str = "nico.homystack.com/restore";
 
 /// Annotation on a KubernetesCluster, set to the object's UID: a user has confirmed its deletion. `nico delete` sets it.
 pub const DELETION_CONFIRMED: &str = "nico.homystack.com/deletion-confirmed";
-/// Annotation on a KubernetesCluster: the Machines whose removal a user has approved, separated by spaces. The operator
-/// takes out each one that has left, or is no longer leaving.
+/// Annotation on a KubernetesCluster: the Machines whose removal a user has approved, and the approved entries of
+/// `status.pendingTaints`, separated by spaces. The operator takes out each Machine that has left or is no longer leaving, and
+/// each taint that is no longer declared.
 pub const APPROVED_REMOVALS: &str = "nico.homystack.com/approved-removals";
 /// Annotation on a KubernetesCluster, as JSON: the changes of critical settings that a user has approved. `nico approve` sets it.
 pub const APPROVED_SETTINGS: &str = "nico.homystack.com/approved-settings";

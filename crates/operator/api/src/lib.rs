@@ -20,6 +20,7 @@
 //! - [`operator`]: the operator's liveness, derived from its Lease
 //! - [`crds`]: all CustomResourceDefinitions
 
+pub mod comparison;
 pub mod condition;
 pub mod crds;
 pub mod duration;

@@ -211,6 +211,7 @@ reasons! {
         BackupFailed = "The last backup of etcd has failed. It is retried.",
         BackupOverdue = "No backup of etcd has succeeded for twice `backup.interval`.",
         RemovalNotApproved = "A change would remove a node with local volumes, or most machines of a role, and waits for `nico approve`.",
+        TaintNotApproved = "`NoExecute` taints would empty most Nodes of a protected cluster, and wait for `nico approve`.",
         SettingNotApproved = "The commit changes a setting that cannot be changed node by node, and waits for `nico approve`.",
         ManagedByAnotherServer = "Another NICO server or operator has taken a host over, so this one does not change the cluster.",
         Restoring = "An EtcdRestore is rebuilding the control plane.",
@@ -240,6 +241,8 @@ reasons! {
         RemediationStopped = "An unhealthy node is not repaired, because that is not safe or no step is left.",
         VersionSkew = "A control plane node must be upgraded before a machine with a newer Kubernetes version can join.",
         BackupFirst = "etcd has to be backed up before a control plane node gets another Kubernetes version, or leaves.",
+        TaintNotApproved = "`NoExecute` taints would empty most Nodes of a protected cluster, and wait for `nico approve`.",
+        UpdatedNodeDown = "A node that this rollout has updated is down, so no other gets the change.",
         SettingNotApproved = "The commit changes a critical setting, and waits for `nico approve`.",
         RemovalNotApproved = "The cluster has `deletionProtection`, and the removal waits for `nico approve`.",
         OutsideWindow = "None of the windows in `rollout.schedule` is open.",
@@ -286,6 +289,7 @@ impl BlockerReason {
             | Self::BackupFirst
             | Self::RemovalNotApproved
             | Self::SettingNotApproved
+            | Self::TaintNotApproved
             | Self::OutsideWindow
             | Self::GateCheck
             | Self::GateClosed
@@ -296,6 +300,7 @@ impl BlockerReason {
             | Self::ApiNotReady
             | Self::EtcdMemberUnhealthy
             | Self::EtcdQuorumAtRisk
+            | Self::UpdatedNodeDown
             | Self::MaxUnavailable
             | Self::JoinFailed => BlockerClass::Unhealthy,
             Self::Activating | Self::NodeUnhealthy | Self::HealthCheck => BlockerClass::Restarting,

@@ -170,6 +170,7 @@ impl World {
                 examinations: BTreeMap::new(),
                 backups: vec![],
                 restore: None,
+                comparison: crate::observed::Comparison::Unavailable,
                 evaluation: crate::observed::FlakeEvaluation::Passed,
                 operations: vec![],
             },

@@ -5,7 +5,7 @@
 //!
 //! - [`observed`]: the snapshot that is the planner's only input
 //! - [`plan`]: the planner; [`action`]: the actions that it returns
-//! - [`contact`]: tracks how long a workload cluster has been reachable or unreachable
+//! - [`contact`]: tracks how long a workload cluster has been reachable or unreachable; [`leases`]: which kubelets are silent
 //! - [`kubeconfig`]: parses, validates and rewrites kubeconfigs
 //! - [`secrets`]: the immutable copies of Secrets that are delivered to machines
 //! - [`naming`]: the names of a cluster's objects; [`role`]: control plane node or worker
@@ -15,6 +15,7 @@ pub mod contact;
 #[doc(hidden)]
 pub mod fixtures;
 pub mod kubeconfig;
+pub mod leases;
 pub mod naming;
 pub mod observed;
 pub mod plan;

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
+use nico_api::comparison::Verdict;
 use nico_api::kubernetes_cluster::Plane;
 use nico_api::kubernetes_cluster::conditions::NODES_HEALTHY;
 use nico_api::names::{CommitId, GitUrl, MachineName};
@@ -65,6 +66,8 @@ pub struct Observed {
     pub source: Source,
     /// The evaluation of the [configurations of a pending adoption](crate::plan::queries::configurations_to_evaluate).
     pub evaluation: FlakeEvaluation,
+    /// The [comparison](crate::plan::queries::commits_to_compare) of a new commit with the last one.
+    pub comparison: Comparison,
     /// The join token Secret.
     pub join_token: OwnedSecret,
     /// Whether the join token Secret also has a kubeadm bootstrap token, or will be created with one.
@@ -107,6 +110,25 @@ pub enum FlakeEvaluation {
     Running,
     /// The flake cannot be fetched or evaluated, with the error message.
     Failed(String),
+}
+
+/// The state of the comparison of two commits.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Comparison {
+    /// Nothing compares commits, as in a preview, so each new one counts as different.
+    #[default]
+    Unavailable,
+    /// There is no result yet.
+    Running,
+    /// The comparison has ended. The source may have moved on since.
+    Done {
+        /// The earlier commit.
+        from: CommitId,
+        /// The later commit.
+        to: CommitId,
+        /// The result.
+        verdict: Verdict,
+    },
 }
 
 /// The name and version of an observed object.

@@ -5,18 +5,18 @@
 //! 1. `known`: the state of each machine
 //! 2. `desired`: the machines, and what they should run
 //! 3. `permitted`: the disruption check
-//! 4. `done`: the next actions
+//! 4. `steps`: the next actions
 //! 5. `reported`: the status
 //!
 //! [`queries`] decides what the next snapshot has to contain. The planner uses no async code, client, clock or randomness.
 
 mod desired;
-mod done;
 mod exports;
 mod known;
 mod permitted;
 pub mod queries;
 mod reported;
+mod steps;
 
 use std::time::Duration;
 
@@ -26,17 +26,17 @@ use nico_api::names::MachineName;
 
 use crate::action::Action;
 use crate::observed::{Observed, Workload};
-use done::actions::has_finalizer;
+use steps::actions::has_finalizer;
 
 use inventory::Inventory;
 use reported::requeue::requeue_after;
 use rollout::Move;
 
-use done::actions;
-pub use done::assessment::{Assessment, assess};
 pub use exports::*;
 use permitted::approval;
 pub use reported::requeue::Intervals;
+use steps::actions;
+pub use steps::assessment::{Assessment, assess};
 
 /// The result of planning one reconcile of a cluster.
 #[derive(Clone, Debug, PartialEq)]

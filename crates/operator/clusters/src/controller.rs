@@ -25,7 +25,7 @@ use nico_ssh::Access;
 use serde::de::DeserializeOwned;
 use tokio::sync::OnceCell;
 
-use crate::evaluations::{Evaluations, Evaluator};
+use crate::evaluations::{Comparer, Evaluations, Evaluator};
 use crate::examinations::Examinations;
 use crate::inspections::Inspections;
 use crate::kubeconfig::{Hosts, SshHosts};
@@ -66,7 +66,36 @@ pub async fn run_with_evaluator(
     evaluator: Evaluator,
 ) -> Result<(), RunError> {
     let hosts = ssh_hosts(&context, &settings);
-    control(context, settings, metrics, hosts, Some(evaluator)).await
+    control(
+        context,
+        settings,
+        metrics,
+        hosts,
+        Evaluations::new(Some(evaluator), None),
+    )
+    .await
+}
+
+/// Like [`run_with_evaluator`], but a commit starts a rollout only if `comparer` finds that it changes a system.
+///
+/// # Errors
+/// See [`run`].
+pub async fn run_with_comparer(
+    context: Context,
+    settings: Settings,
+    metrics: Metrics,
+    evaluator: Evaluator,
+    comparer: Comparer,
+) -> Result<(), RunError> {
+    let hosts = ssh_hosts(&context, &settings);
+    control(
+        context,
+        settings,
+        metrics,
+        hosts,
+        Evaluations::new(Some(evaluator), Some(comparer)),
+    )
+    .await
 }
 
 /// Like `run`, but uses `hosts` instead of SSH to run scripts on machines.
@@ -79,7 +108,7 @@ pub async fn run_with(
     metrics: Metrics,
     hosts: Arc<dyn Hosts>,
 ) -> Result<(), RunError> {
-    control(context, settings, metrics, hosts, None).await
+    control(context, settings, metrics, hosts, Evaluations::default()).await
 }
 
 fn ssh_hosts(context: &Context, settings: &Settings) -> Arc<dyn Hosts> {
@@ -95,7 +124,7 @@ async fn control(
     settings: Settings,
     metrics: Metrics,
     hosts: Arc<dyn Hosts>,
-    evaluator: Option<Evaluator>,
+    evaluations: Evaluations,
 ) -> Result<(), RunError> {
     let client = context.client.clone();
     let (machines, machines_writer) = store();
@@ -143,7 +172,7 @@ async fn control(
                 inspections: Inspections::default(),
                 last_reads: LastReads::default(),
                 examinations: Examinations::default(),
-                evaluations: Evaluations::new(evaluator),
+                evaluations,
                 workloads: Workloads::default(),
                 kubeconfig_interval: settings.kubeconfig_interval,
             },

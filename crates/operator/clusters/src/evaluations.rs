@@ -1,6 +1,8 @@
 //! Evaluates the flake of a cluster before its adoption, in the background. The operator may lack a key that the
 //! user's workstation has.
 
+mod comparisons;
+
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -14,6 +16,8 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::observed::{FlakeEvaluation, Observed};
 use crate::plan::queries;
+pub use comparisons::Comparer;
+use comparisons::Comparisons;
 
 /// The delay before a failed evaluation is repeated, because the user may have added a key.
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
@@ -33,13 +37,15 @@ struct Entry {
 /// The evaluation of each cluster that waits for its adoption, by the cluster's UID.
 #[derive(Default)]
 pub struct Evaluations {
+    pub(crate) comparisons: Comparisons,
     evaluator: Option<Evaluator>,
     entries: Mutex<HashMap<String, Entry>>,
 }
 
 impl Evaluations {
-    pub(crate) fn new(evaluator: Option<Evaluator>) -> Self {
+    pub(crate) fn new(evaluator: Option<Evaluator>, comparer: Option<Comparer>) -> Self {
         Self {
+            comparisons: Comparisons::new(comparer),
             evaluator,
             ..Self::default()
         }
@@ -91,6 +97,7 @@ impl Evaluations {
     /// Forgets a cluster, and stops its evaluation.
     pub(crate) fn forget(&self, uid: &str) {
         self.lock().remove(uid);
+        self.comparisons.forget(uid);
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<String, Entry>> {

@@ -37,7 +37,7 @@ use crate::kubeconfig::Hosts;
 use crate::naming;
 use crate::observed::components::Examination;
 use crate::observed::{
-    FlakeEvaluation, KubeconfigState, Observed, Problem, Source, Workload, claimant_uid,
+    Comparison, FlakeEvaluation, KubeconfigState, Observed, Problem, Source, Workload, claimant_uid,
 };
 use crate::ownership::{self, Ownership};
 use crate::plan::configuration::{BOOTSTRAP_TOKEN, uses_bootstrap_token};
@@ -213,6 +213,7 @@ impl Observer {
             worker_inspections: BTreeMap::new(),
             examinations: BTreeMap::new(),
             evaluation: FlakeEvaluation::Passed,
+            comparison: Comparison::Unavailable,
             operations,
             backups,
             restore: restores
@@ -256,6 +257,12 @@ impl Observer {
                 }
                 KubeconfigState::Missing(Some(_)) | KubeconfigState::Verified(_) => {}
             }
+            observed.comparison = self
+                .evaluations
+                .comparisons
+                .poll(&observed, now)
+                .await
+                .unwrap_or_default();
         }
         Ok(Some(observed))
     }

@@ -21,6 +21,7 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 use kube::Client;
 use nico_api::kubernetes_cluster::PodSelection;
+use nico_cluster_plan::leases::Leases;
 use nico_distribution::Distribution;
 
 use crate::kubeconfig;
@@ -84,6 +85,7 @@ struct CachedCluster {
     kubeconfig: Option<KubeconfigCheck>,
     refused_evictions: BTreeMap<String, String>,
     evicted: Evicted,
+    leases: Leases,
 }
 
 /// The most recent attempt to read a cluster's kubeconfig from its machines.
@@ -107,6 +109,8 @@ impl Workloads {
         let cached = self.cached(query.uid);
         let mut cached = cached.lock().await;
         let result = cached.query(query, now).await;
+        // No kubelet can renew its Lease during an outage.
+        let mut leases = std::mem::take(&mut cached.leases);
         let was_state_unknown = query.was_state_unknown;
         let contact = cached
             .contact
@@ -119,6 +123,8 @@ impl Workloads {
                     .retain(|uid, _| view.draining.values().flatten().any(|pod| pod.uid == *uid));
                 view.refused_evictions.clone_from(&refused);
                 cached.refused_evictions = refused;
+                view.silent = leases.silent(&view.nodes, now);
+                cached.leases = leases;
                 cached.last_nodes = Some(view.nodes.clone());
                 Workload::Reachable(view)
             }
@@ -200,6 +206,7 @@ impl CachedCluster {
             match query.detail {
                 Detail::Rollout => {
                     view.starting = self.evicted.read(&client, &view.nodes, now).await?;
+                    view.displaced = self.evicted.displaced();
                 }
                 Detail::Nodes => self.evicted = Evicted::default(),
             }

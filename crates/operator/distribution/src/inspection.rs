@@ -9,6 +9,8 @@ use crate::{Distribution, TokenId, etcd_answers};
 pub struct Inspection {
     /// The distribution; `None` if the host runs none that NICO knows, or none yet.
     pub distribution: Option<Distribution>,
+    /// The kernel's ID of the current boot.
+    pub boot_id: Option<String>,
     /// The host's own API server.
     pub api_server: ApiServer,
     /// The reason why the controller manager or the scheduler does not work, or why the host could not hold
@@ -143,6 +145,7 @@ impl Inspection {
                 (state == "unknown").then(|| cause.to_owned())
             })
             .ok(),
+            boot_id: line(output, "boot-id", |id, _| Some(id.to_owned())).ok(),
             has_no_node: flag(output, "no-node"),
             version: line(output, "version", |version, _| Some(version.to_owned())).ok(),
             has_hooks: flag(output, "hooks"),

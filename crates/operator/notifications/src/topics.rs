@@ -78,19 +78,25 @@ impl Topics {
             topics.add_deployment(entry, report, age > 0);
         }
         if let Some(revision) = &status.revision {
+            let entry = status
+                .history
+                .iter()
+                .find(|it| it.commit == revision.commit)
+                .or(status
+                    .history
+                    .iter()
+                    .find(|it| it.result == HistoryResult::Succeeded));
+            let name = entry.map_or(&revision.commit, HistoryEntry::name);
+            let key = format!("finished {name} {}", revision.configuration_hash);
+            let notice = Notice {
+                cause: explanation.service.clone(),
+                ..about(name, "is deployed")
+            };
             let rollout = status
                 .rollout
                 .as_ref()
-                .filter(|it| it.target_commit == revision.commit);
-            let key = format!(
-                "finished {} {}",
-                revision.commit, revision.configuration_hash
-            );
-            let notice = Notice {
-                cause: explanation.service.clone(),
-                ..about(&revision.commit, "is deployed")
-            };
-            // A repository with applications has many commits that change no system.
+                .filter(|it| it.target_commit == *name);
+            // The revert of a failed commit, for example, changes no system.
             let delay = if rollout.is_some_and(|it| it.changed == Some(0)) {
                 i64::MAX
             } else {
@@ -106,7 +112,7 @@ impl Topics {
             .filter(|it| it.result == HistoryResult::Failed);
         for notice in explanation
             .problems()
-            .filter(|it| failed.is_none_or(|failed| it.commit.as_ref() != Some(&failed.commit)))
+            .filter(|it| failed.is_none_or(|failed| it.commit.as_ref() != Some(failed.name())))
         {
             topics.add_problem(notice, report);
         }
@@ -205,8 +211,8 @@ impl Topics {
             HistoryResult::Failed => (CommitState::Failure, "has failed"),
         };
         let (key, mut notice, mut delay) = (
-            format!("{} {} {}", entry.commit, times[0], times[1]),
-            about(&entry.commit, text),
+            format!("{} {} {}", entry.name(), times[0], times[1]),
+            about(entry.name(), text),
             0,
         );
         if state == CommitState::Failure {
@@ -223,11 +229,35 @@ impl Topics {
                 true => ERROR,
                 false => ROLLBACK,
             };
-            self.add(format!("failed {key}"), Kind::RolloutFailed, &notice, delay)
-                .is_past = is_past;
+            // Every commit retries a failure that is not the system's fault, and the same outcome is no news.
+            let step = report
+                .rollout
+                .as_ref()
+                .and_then(|it| Some(it.failure.as_ref()?.failure.step));
+            let is_repeated = !is_past
+                && step.is_some()
+                && report.source.iter().any(|it| it.retried_step == step);
+            self.add(
+                format!("failed {key}"),
+                Kind::RolloutFailed,
+                &notice,
+                if is_repeated { i64::MAX } else { delay },
+            )
+            .is_past = is_past;
         }
         self.add(format!("status {key}"), Kind::Status(state), &notice, delay)
             .is_past = is_past;
+        // A later commit with the same systems gets only the result. It would stay pending once the next one takes its place.
+        if entry.introduced_by.is_some() && state != CommitState::Pending {
+            notice.commit = Some(entry.commit.clone());
+            self.add(
+                format!("status {key} {}", entry.commit),
+                Kind::Status(state),
+                &notice,
+                delay,
+            )
+            .is_past = is_past;
+        }
     }
 
     fn add_problem(&mut self, notice: &Notice, report: &ClusterReport) {
@@ -243,9 +273,14 @@ impl Topics {
                 return;
             }
             _ if notice.reason == SyncReason::ErasureNotApproved.as_str() => return,
-            (Some(ClusterReason::RemovalNotApproved | ClusterReason::SettingNotApproved), _) => {
-                (Kind::ApprovalAwaited, ERROR)
-            }
+            (
+                Some(
+                    ClusterReason::RemovalNotApproved
+                    | ClusterReason::SettingNotApproved
+                    | ClusterReason::TaintNotApproved,
+                ),
+                _,
+            ) => (Kind::ApprovalAwaited, ERROR),
             (_, Level::Error) if notice.commit.is_some() => (Kind::RolloutFailed, ERROR),
             (_, Level::Error) if notice.sync.is_none() => (Kind::Problem, DOWN),
             _ if notice.commit.is_some() && report.rollout.is_some() => {

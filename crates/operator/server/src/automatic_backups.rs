@@ -98,13 +98,25 @@ fn matters(change: &Change) -> bool {
             object["data"],
             metadata["labels"],
             paused,
-            object["status"]["revision"]
+            deployed(&object["status"])
         ]);
         metadata["ownerReferences"].is_null().then_some(essence)
     };
     (is_secret || change.key.contains(".homystack.com/"))
         && change.before.as_ref().and_then(|it| essence(&it.value))
             != change.after.as_deref().and_then(essence)
+}
+
+/// Identifies the systems that a cluster has last deployed, whichever commits have named them since.
+fn deployed(status: &Value) -> Value {
+    let mut history = status["history"].as_array().into_iter().flatten();
+    let entry = history
+        .find(|it| it["result"] == "Succeeded")
+        .unwrap_or(&status["revision"]);
+    json!([
+        entry.get("introducedBy").or(entry.get("commit")),
+        status["revision"]["configurationHash"]
+    ])
 }
 
 /// Writes one backup per day. Checks hourly, because a laptop can be asleep at any fixed time.
@@ -184,4 +196,30 @@ async fn upload(
         &backup.encode(),
     )
     .await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_commit_that_changes_a_system_is_worth_a_backup() {
+        let status = |commit: &str, entry| {
+            deployed(
+                &json!({"revision": {"commit": commit, "configurationHash": "h"}, "history": [entry]}),
+            )
+        };
+        let first = status("a", json!({"commit": "a", "result": "Succeeded"}));
+        assert_eq!(
+            first,
+            status(
+                "b",
+                json!({"commit": "b", "introducedBy": "a", "result": "Succeeded"})
+            )
+        );
+        assert_ne!(
+            first,
+            status("b", json!({"commit": "b", "result": "Succeeded"}))
+        );
+    }
 }

@@ -4,12 +4,18 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The deployment of one commit.
+use crate::comparison::ChangedFiles;
+use crate::node_change::FailedStep;
+
+/// The deployment of one set of systems.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct HistoryEntry {
-    /// Git commit.
+    /// The latest Git commit with these systems.
     pub commit: String,
+    /// The commit that introduced these systems. Absent if that is `commit`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub introduced_by: Option<String>,
     /// Result of the deployment.
     pub result: HistoryResult,
     /// Time at which the commit became the desired one. Absent if that was before NICO kept a
@@ -27,6 +33,32 @@ pub struct HistoryEntry {
     pub kubernetes_version: Option<String>,
 }
 
+impl HistoryEntry {
+    /// The commit that introduced the systems. Unlike `commit`, it never changes.
+    pub fn name(&self) -> &String {
+        self.introduced_by.as_ref().unwrap_or(&self.commit)
+    }
+}
+
+/// The commits of the cluster's `ref` that have the current systems.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct SourceStatus {
+    /// The commit that introduced the systems.
+    pub introduced_by: String,
+    /// The commit from which the machines get them.
+    pub commit: String,
+    /// The latest commit that is known to have them.
+    pub latest_commit: String,
+    /// The files that have changed from `commit` to `latestCommit`.
+    pub changed_files: ChangedFiles,
+    /// Hash (`sha256:…`) of the generated configuration with which the commits were compared.
+    pub configuration_hash: String,
+    /// The step of the last failure that a commit has retried, because the systems were not at fault.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub retried_step: Option<FailedStep>,
+}
+
 /// The result of deploying a commit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum HistoryResult {
@@ -41,13 +73,13 @@ pub enum HistoryResult {
     Superseded,
 }
 
-/// A rollback: the cluster runs an earlier commit until its `ref` resolves to a new one.
+/// A rollback: the cluster runs an earlier commit until a new one changes a system.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Rollback {
     /// The commit that the cluster is pinned to.
     pub commit: String,
-    /// The commit that the cluster's `ref` resolves to. The rollback ends when that changes.
+    /// The commit that was rolled back. The rollback ends when the cluster's `ref` has other systems than this commit.
     pub instead_of: String,
     /// Whether the rollback may downgrade Kubernetes on the control plane nodes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

@@ -23,7 +23,7 @@ pub use causes::{
 pub use drain::{Drain, DrainTimeoutPolicy, HarmlessChanges, PodSelection};
 pub use gates::{Gate, GateJob, GateObjects};
 pub use groups::WorkerGroup;
-pub use history::{HistoryEntry, HistoryResult, Rollback};
+pub use history::{HistoryEntry, HistoryResult, Rollback, SourceStatus};
 pub use maintenance::{Day, Maintenance, MaintenanceScope, Override, Window};
 pub use notifications::{Provider, ProviderType};
 pub use protection::PendingRemoval;

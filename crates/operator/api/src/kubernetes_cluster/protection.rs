@@ -42,7 +42,7 @@ impl KubernetesCluster {
             && !self.is_deletion_confirmed()
     }
 
-    /// The Machines in the annotation [`labels::APPROVED_REMOVALS`].
+    /// The Machines, and their taints, in the annotation [`labels::APPROVED_REMOVALS`].
     pub fn approved_removals(&self) -> BTreeSet<&str> {
         let names = self.annotations().get(labels::APPROVED_REMOVALS);
         names
@@ -56,7 +56,7 @@ impl KubernetesCluster {
         let revision = self.status.as_ref().and_then(|it| it.revision.as_ref());
         Approval {
             uid: self.uid(),
-            since: revision.map(|it| it.commit.clone()),
+            since: revision.map(|it| it.applied().clone()),
             changes: changes.iter().map(|it| it.summary.clone()).collect(),
             skip_backup: false,
         }

@@ -123,6 +123,11 @@ pub struct KubernetesClusterSpec {
     /// empty, as they are for Nix.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recurse_submodules: Option<bool>,
+    /// Files and directories that the flake does not read, relative to the root of the repository. `*` matches any text,
+    /// including `/`. A commit that changes only these is not evaluated.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64), inner(length(min = 1, max = 256)))]
+    pub ignored_paths: Vec<String>,
     /// Secret with the credentials for the Git repository. It must contain either `token`, or
     /// `username` and `password`, or `ssh-privatekey` and optionally `known_hosts`.
     #[serde(default, skip_serializing_if = "Option::is_none")]

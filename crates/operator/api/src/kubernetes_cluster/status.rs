@@ -7,6 +7,7 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::SourceStatus;
 use super::causes::{Awaited, Outage, RolloutFailure, UnhealthyNode, VersionChange};
 use super::history::{HistoryEntry, Rollback};
 use super::protection::PendingRemoval;
@@ -59,6 +60,9 @@ pub struct KubernetesClusterStatus {
     /// health is that of their own API server and etcd member.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub machines_without_node: Vec<String>,
+    /// The commits that have the current systems.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<Box<SourceStatus>>,
     /// The revision that every node runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<Revision>,
@@ -75,7 +79,7 @@ pub struct KubernetesClusterStatus {
     /// The certificate of a node that expires first, apart from those of the CAs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate: Option<CertificateStatus>,
-    /// The last 20 commits that were deployed, newest first. The first is the desired commit.
+    /// The last 20 deployments, newest first. The first is that of the desired commit. A commit that changes no system adds none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub history: Vec<HistoryEntry>,
     /// Blockers that currently delay updates, reboots, removals and joins.
@@ -90,6 +94,9 @@ pub struct KubernetesClusterStatus {
     /// Removals that wait for `nico approve`. No other change starts in the meantime.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pending_removals: Vec<PendingRemoval>,
+    /// `NoExecute` taints that wait for `nico approve`, each as `MACHINE/KEY:NoExecute`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pending_taints: Vec<String>,
     /// Staged changes of settings that cannot be changed node by node. No update starts until they are approved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub critical_settings: Option<CriticalSettings>,
@@ -289,6 +296,9 @@ pub struct Revision {
     pub commit: String,
     /// The first seven characters of the commit hash, for display.
     pub short_commit: String,
+    /// The earlier commit with the same systems that the machines report. Absent if they report `commit`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub applied_commit: Option<String>,
     /// Hash (`sha256:…`) of the configuration that NICO generates for the nodes.
     pub configuration_hash: String,
 }
@@ -363,10 +373,16 @@ pub mod conditions {
 }
 
 impl Revision {
+    /// The commit that the machines report.
+    pub fn applied(&self) -> &String {
+        self.applied_commit.as_ref().unwrap_or(&self.commit)
+    }
+
     /// Creates a revision and derives its short commit hash.
     pub fn new(commit: &str, configuration_hash: &str) -> Self {
         Self {
             commit: commit.to_owned(),
+            applied_commit: None,
             short_commit: commit.chars().take(7).collect(),
             configuration_hash: configuration_hash.to_owned(),
         }

@@ -10,11 +10,12 @@ use kube::ResourceExt;
 use serde::Serialize;
 use serde_json::{Value, from_str, json};
 
+use super::health_check::HealthCheck;
 use super::{Drain, Durations, Failure, Kind, NodeChange};
 use crate::labels::{
     ACTIVATION_TIMEOUT, APPROVED, CHANGING_SINCE, CORDONED, DRAINING_FOR, DRAINING_SINCE,
     FAILED_ROLLOUT, HEALTH_CHECK, NONDISRUPTIVE_GENERATION, PERMIT_EXPIRES, PREVIOUS_SPEC,
-    UPDATE_SECONDS,
+    UPDATE_SECONDS, WATCH,
 };
 
 use crate::machine_operation::OperationType;
@@ -116,7 +117,10 @@ impl NodeChange {
                 .read(ACTIVATION_TIMEOUT, str::parse)
                 .map(Duration::from_secs),
             nondisruptive_generation: reader.read(NONDISRUPTIVE_GENERATION, str::parse),
-            health_check: reader.read(HEALTH_CHECK, from_str).unwrap_or_default(),
+            health_check: HealthCheck {
+                watch: reader.read(WATCH, from_str),
+                ..reader.read(HEALTH_CHECK, from_str).unwrap_or_default()
+            },
             failure: reader.read(FAILED_ROLLOUT, from_str).map(with_reason),
             durations: durations.unwrap_or_default(),
             unreadable: reader.error,
@@ -146,6 +150,7 @@ impl NodeChange {
                 HEALTH_CHECK,
                 is_checked.then(|| self.health_check.to_json()),
             ),
+            (WATCH, self.health_check.watch.as_ref().map(to_json)),
             (FAILED_ROLLOUT, self.failure.as_ref().map(to_json)),
             (
                 UPDATE_SECONDS,

@@ -67,6 +67,10 @@ pub enum FailedStep {
     Gate,
     /// Starting the Pods that a later drain has moved to the node.
     PodStart,
+    /// Staying up until the end of the rollout.
+    Watch,
+    /// None on this node, which returns to its previous system because another one has not stayed up.
+    Revert,
 }
 
 impl Failure {

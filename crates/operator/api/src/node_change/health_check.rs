@@ -44,9 +44,38 @@ pub struct HealthCheck {
     /// What the update does besides replacing the node's system.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub effects: BTreeSet<Effect>,
+    /// The part that stays until the rollout ends, in an annotation of its own; `None` if the system stays as it is.
+    #[serde(skip)]
+    pub watch: Option<Box<Watch>>,
     /// The evidence so far.
     #[serde(flatten)]
     pub phase: Phase,
+}
+
+/// The watch over an updated node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Watch {
+    /// What a return to the previous system would mean.
+    pub undo: Undo,
+    /// The ID of the boot in which the node was last seen serving.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub boot_id: Option<String>,
+    /// The time since which the node has been down although its host responds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub down_since: Option<Timestamp>,
+}
+
+/// The cost of undoing an update, from low to high.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Undo {
+    /// Pods keep running.
+    Harmless,
+    /// The node has to be drained.
+    #[default]
+    Disruptive,
+    /// Kubernetes does not support the change of the minor version, once other nodes may have followed.
+    Unsupported,
 }
 
 /// An effect of an update. The staged system that shows it is gone once it is activated.

@@ -89,10 +89,55 @@ pub enum Phase {
 pub struct Drain {
     /// The start time.
     pub since: Timestamp,
-    /// The hash of the rollout that started the drain.
+    /// The stored form of its [kind](Self::kind).
     pub attempt: String,
     /// Whether NICO cordoned the Node; false if it was already cordoned.
     pub cordoned: bool,
+}
+
+/// The change for which a Node is drained.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DrainKind<'a> {
+    /// An update or a removal, with the hash of its rollout.
+    Rollout(&'a str),
+    /// A restart or a reboot, with the ID of its cause.
+    Restart(&'a str),
+    /// The return to the previous system.
+    Rollback,
+    /// A `NoExecute` taint.
+    Taint,
+    /// The machine is switched off or power-cycled.
+    Power,
+}
+
+impl<'a> DrainKind<'a> {
+    /// Reads the stored form.
+    pub fn parse(text: &'a str) -> Self {
+        match text {
+            "rollback" => Self::Rollback,
+            "taint" => Self::Taint,
+            "power" => Self::Power,
+            _ if text == "certificates" || text.starts_with("request") => Self::Restart(text),
+            hash => Self::Rollout(hash),
+        }
+    }
+
+    /// The stored form.
+    pub const fn as_str(self) -> &'a str {
+        match self {
+            Self::Rollout(id) | Self::Restart(id) => id,
+            Self::Rollback => "rollback",
+            Self::Taint => "taint",
+            Self::Power => "power",
+        }
+    }
+}
+
+impl Drain {
+    /// The change for which the Node is drained.
+    pub fn kind(&self) -> DrainKind<'_> {
+        DrainKind::parse(&self.attempt)
+    }
 }
 
 /// The durations of a machine's last update, in seconds.
@@ -140,9 +185,9 @@ impl NodeChange {
         self.previous.as_deref().cloned()
     }
 
-    /// Whether a rollout has left its previous spec or its failure.
+    /// Whether a rollout has left its previous spec, its failure or its watch.
     pub fn has_records(&self) -> bool {
-        self.previous.is_some() || self.failure.is_some()
+        self.previous.is_some() || self.failure.is_some() || self.health_check.watch.is_some()
     }
 
     /// Records `previous` as the spec that the machine ran before the rollout.

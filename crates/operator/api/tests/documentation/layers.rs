@@ -74,7 +74,8 @@ fn the_directories_of_the_planner_import_one_way() {
         &["known"],
         &["desired"],
         &["permitted"],
-        &["done", "queries"],
+        &["steps"],
+        &["queries"],
         &["reported"],
         &["exports"],
     ];

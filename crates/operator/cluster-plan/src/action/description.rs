@@ -37,7 +37,7 @@ impl Action {
             Self::EndRollback => step(
                 None,
                 "end the rollback".to_owned(),
-                "a newer commit has arrived".to_owned(),
+                "a newer commit changes a system".to_owned(),
             ),
             Self::KeepApprovals(_) => step(
                 None,

@@ -106,6 +106,10 @@ pub struct View {
     pub refused_evictions: BTreeMap<String, String>,
     /// The Pods that replace evicted ones, and have not started yet.
     pub starting: Vec<StartingPod>,
+    /// The workloads whose Pods a drain has evicted, and that are not known to run again, as `NAMESPACE/NAME`.
+    pub displaced: BTreeSet<String>,
+    /// The names of the Nodes that have [stopped renewing their Leases](crate::leases).
+    pub silent: BTreeSet<String>,
     /// The result of each gate by name. Empty unless a change is waiting for the gates.
     pub gates: BTreeMap<String, GateResult>,
     /// The uids of the node password Secrets of k3s or RKE2, by Secret name.

@@ -3,12 +3,14 @@
 //! - [`selection`] chooses the machines; [`leaving`] finds those that are no longer chosen
 //! - [`adoption`] and [`takeover`] verify a cluster that is running already
 //! - [`configuration`] builds each NixosConfiguration, with its [`installation`], its join target ([`cluster_init`]), its
-//!   [`reboots`] and the commit of a [`rollback`]; [`attempt`] identifies the rollout
+//!   [`reboots`] and the commit of a [`rollback`]
+//! - [`commits`] finds the commits with the same systems; [`attempt`] identifies their rollout
 //! - [`restart`] finds the machines that need one; [`renewal`] chooses the kubeconfig
 
 pub mod adoption;
 pub mod attempt;
 pub mod cluster_init;
+pub(crate) mod commits;
 pub mod configuration;
 pub mod installation;
 pub(crate) mod leaving;

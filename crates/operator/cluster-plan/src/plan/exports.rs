@@ -4,12 +4,12 @@ pub use super::desired::{
     adoption, attempt, cluster_init, configuration, installation, renewal, restart, rollback,
     selection,
 };
-pub use super::done::{deletion, rollout};
 pub use super::known::{
     disruptive_operation, drift, etcd, host, inventory, join, readiness, topology,
 };
 pub use super::permitted::window;
 pub use super::reported::status;
+pub use super::steps::{deletion, rollout};
 
 /// Former path of types in [`nico_api::node_change`].
 pub mod annotations {

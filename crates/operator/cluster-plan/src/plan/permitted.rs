@@ -3,6 +3,7 @@
 //! - [`disruption`] is the check. It reads the [`input`] as a [`cluster`] of nodes, each with its [`stage`], and returns a
 //!   permit, or each [`blocker`].
 //! - [`restart_rules`], [`join_rules`], [`removal_rules`], [`outage`] and [`suspects`] protect the cluster
+//! - [`watch`] follows the updated nodes; [`taints`] keeps a Node for the Pods
 //! - [`window`], [`gates`], [`gate_check`] and [`approval`] are the waits that a user has asked for
 //! - [`order`] says which role goes first, and refuses unsupported changes of the version
 
@@ -22,5 +23,7 @@ pub(crate) mod removal_rules;
 pub(crate) mod restart_rules;
 pub(crate) mod stage;
 pub(crate) mod suspects;
+pub(crate) mod taints;
+pub(crate) mod watch;
 pub mod window;
 pub(crate) mod worker_rules;

@@ -3,6 +3,7 @@
 //!
 //! The controller runs the queries and adds the results to the snapshot; it makes no decisions itself.
 
+mod comparison;
 mod kubeconfig;
 mod lost_kubeconfig;
 mod substitute;
@@ -36,6 +37,7 @@ use super::permitted::approval::removals_to_check;
 
 pub use super::desired::adoption::configurations_to_evaluate;
 pub use super::desired::takeover::hosts_to_survey;
+pub use comparison::{commits_to_compare, comparison};
 pub use kubeconfig::{
     KubeconfigQuery, first_kubeconfig, kubeconfig_sources, replacement_kubeconfig,
 };
@@ -167,8 +169,8 @@ pub fn hosts_to_inspect(observed: &Observed) -> Vec<MachineName> {
 }
 
 /// The workers on which to check Kubernetes, given the response of the workload cluster: those that may
-/// have been reinstalled, may need credentials to join, wait for their adoption, or may lose volumes, and during a
-/// long outage those that wait for an update or have just had one.
+/// have been reinstalled, may need credentials to join, wait for their adoption, are down after their update, or may lose
+/// volumes, and during a long outage those that wait for an update or have just had one.
 pub fn workers_to_inspect(observed: &Observed, now: Timestamp) -> Vec<MachineName> {
     let inventory = Inventory::of(observed);
     let is_unreachable = matches!(observed.workload, Workload::Unreachable { .. });
@@ -194,11 +196,20 @@ pub fn workers_to_inspect(observed: &Observed, now: Timestamp) -> Vec<MachineNam
                     .changing_since
                     .is_some()
         });
+        let is_down_under_watch = view.node.is_some_and(|it| !it.ready)
+            && view.configuration.is_some_and(|it| {
+                !is_changing
+                    && NodeChange::without_previous(it)
+                        .health_check
+                        .watch
+                        .is_some()
+            });
         // A worker of an adopted cluster that has no Ready Node may be running a cluster of its own.
         let is_unverified = observed.cluster.spec.adopted
             && (view.configuration.is_none() || view.node.is_none_or(|it| !it.ready));
         view.machine.is_some_and(Machine::is_discoverable)
             && (is_unverified
+                || is_down_under_watch
                 || view.has_new_machine_id()
                 || is_changing
                     && (is_outage || is_unreachable && view.node.is_some_and(|it| !it.ready))

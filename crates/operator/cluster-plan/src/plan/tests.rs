@@ -222,7 +222,7 @@ fn no_update_starts_while_the_source_is_not_resolved() {
     assert_eq!(condition(&world, kind::ROLLING_OUT).1, "NodeFailed");
 }
 
-/// Plans until no actions remain, with machines that apply immediately. Returns all actions.
+/// Plans until no actions remain, with machines that apply immediately. Returns the actions, except the final cleanup.
 fn run(world: &mut World) -> Vec<String> {
     let mut done = vec![];
     for _ in 0..60 {
@@ -230,7 +230,11 @@ fn run(world: &mut World) -> Vec<String> {
         if changes.is_empty() {
             return done;
         }
-        done.extend(changes);
+        done.extend(
+            changes
+                .into_iter()
+                .filter(|it| !it.starts_with("remove the records")),
+        );
         world.step();
         world.apply_all();
     }

@@ -7,12 +7,13 @@ use std::sync::Arc;
 use kube::ResourceExt;
 use nico_api::machine::NodeSettings;
 use nico_api::names::MachineName;
-use nico_api::{KubernetesCluster, NixosConfiguration};
+use nico_api::{EtcdBackup, KubernetesCluster, Machine, NixosConfiguration};
 use nico_cluster_plan::observed::{Drain, DrainedPod, KubeconfigState, Node, OtherCluster};
 use nico_cluster_plan::plan::rollback;
 use nico_cluster_plan::role::Role;
 use serde_json::json;
 
+use crate::commits;
 use crate::etcd::Etcd;
 use crate::events::{Choice, Shape};
 use crate::invariants::Decision;
@@ -39,6 +40,11 @@ pub(crate) struct Cluster {
     pub(crate) nodes: BTreeMap<MachineName, NodeObject>,
     /// The number of the commit at the head of the cluster's branch.
     pub(crate) head: usize,
+    /// The number of commits so far that changed no system.
+    pub(crate) unrelated: usize,
+    pub(crate) backup: Option<EtcdBackup>,
+    /// The machines that were healthy before and after their update in the current rollout.
+    pub(crate) passed: BTreeSet<MachineName>,
     /// Whether the faults have stopped, and the user has not pushed a fix since.
     pub(crate) may_get_fix: bool,
     pub(crate) operator: Operator,
@@ -83,11 +89,47 @@ pub(crate) struct NodeObject {
 }
 
 impl Cluster {
-    /// The commit that the cluster should run: the head of its branch, unless that was rolled back.
-    pub(crate) fn desired_commit(&self) -> String {
-        let head = format!("{:040x}", self.head);
-        let pin = rollback::requested(&self.object).filter(|pin| pin.instead_of == head);
-        pin.map_or(head, |pin| pin.commit)
+    /// The systems that the cluster should run: those at the head of its branch, unless they were rolled back.
+    pub(crate) fn desired_systems(&self) -> usize {
+        let pin = rollback::requested(&self.object)
+            .filter(|pin| commits::systems(&pin.instead_of) == self.head);
+        pin.map_or(self.head, |pin| commits::systems(&pin.commit))
+    }
+
+    pub(crate) fn spares_harmless_changes(&self) -> bool {
+        self.object
+            .spec
+            .rollout
+            .iter()
+            .any(|it| it.harmless_changes.is_some())
+    }
+
+    /// Whether a machine is in the group that goes first.
+    pub(crate) fn is_canary(&self, machine: Option<&Arc<Machine>>) -> bool {
+        self.object
+            .spec
+            .rollout
+            .iter()
+            .any(|it| !it.worker_groups.is_empty())
+            && machine.is_some_and(|it| it.label("number") == Some("even"))
+    }
+
+    /// The number of workers that may be down at once, among the canaries or among the others.
+    pub(crate) fn budget(&self, is_canary: bool) -> usize {
+        if is_canary && self.limits_canaries() {
+            1
+        } else {
+            self.shape.budget
+        }
+    }
+
+    pub(crate) fn limits_canaries(&self) -> bool {
+        self.object
+            .spec
+            .rollout
+            .iter()
+            .flat_map(|it| &it.worker_groups)
+            .any(|it| it.max_unavailable.is_some())
     }
 
     /// Does what `nico rollback` does, if there is a commit to return to.
@@ -129,6 +171,9 @@ impl Cluster {
             is_kubeconfig_deleted: false,
             nodes: BTreeMap::new(),
             head: 0,
+            unrelated: 0,
+            backup: None,
+            passed: BTreeSet::new(),
             may_get_fix: false,
             operator: Operator::default(),
             is_gone: false,

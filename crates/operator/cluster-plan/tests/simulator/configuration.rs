@@ -4,6 +4,7 @@ use kube::ResourceExt;
 use nico_api::condition::{self, ConditionStatus};
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::conditions::{ACTIVATED, READY, STALLED};
+use nico_api::nixos_configuration::{Attempt, Step};
 use nico_api::reason::ConfigurationReason as Reason;
 use nico_api::{NixosConfiguration, labels};
 use nico_cluster_plan::role::Role;
@@ -68,6 +69,15 @@ pub(crate) fn report(
     let generation = configuration.metadata.generation;
     let status = configuration.status.get_or_insert_default();
     status.observed_generation = generation;
+    let step = match reason {
+        Reason::EvaluationFailed => Some(Step::Evaluate),
+        Reason::RolledBack | Reason::ActivationFailed => Some(Step::Confirm),
+        _ => None,
+    };
+    status.last_attempt = step.map(|_| Attempt {
+        step,
+        ..Attempt::default()
+    });
     let mut set = |kind: &str, truth: bool, reason: &str| {
         let truth = ConditionStatus::from(truth);
         condition::set(

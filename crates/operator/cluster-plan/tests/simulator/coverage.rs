@@ -41,10 +41,14 @@ pub(crate) enum Situation {
     WaitedForWindow,
     FinishedAfterWindow,
     RebootDeferred,
+    RolledBackByWatch,
+    Reverted,
+    HarmlessChange,
+    TrialPassed,
 }
 
 impl Situation {
-    const ALL: [Self; 36] = [
+    const ALL: [Self; 40] = [
         Self::CriticalSettingChanged,
         Self::ControlPlaneUpdated,
         Self::WorkerUpdated,
@@ -81,6 +85,10 @@ impl Situation {
         Self::WaitedForWindow,
         Self::FinishedAfterWindow,
         Self::RebootDeferred,
+        Self::RolledBackByWatch,
+        Self::Reverted,
+        Self::HarmlessChange,
+        Self::TrialPassed,
     ];
 }
 

@@ -1,15 +1,17 @@
 //! The setups and events that a run consists of, and their random generators.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use nico_api::comparison::ChangedFiles;
 use nico_api::machine_operation::OperationType;
 use proptest::prelude::*;
 use serde_json::json;
 
+use crate::commits::Part;
 use crate::world::Upkeep;
 
-/// The maximum number of seconds for which a bad revision works before it breaks a component. A rollout
-/// cannot detect a bad revision that keeps working until the node has passed its health check.
-const LATEST_BREAK: i64 = 12;
+/// The maximum number of seconds for which a bad revision works before it breaks a component, if the health
+/// check has to notice that.
+pub(crate) const LATEST_BREAK: i64 = 12;
 
 /// The clusters and machines of a run.
 #[derive(Clone, Debug)]
@@ -54,6 +56,16 @@ impl Distribution {
     /// Whether a member is removed with its Node, and added again when its machine restarts.
     pub(crate) fn manages_members(self) -> bool {
         matches!(self, Self::K3s | Self::Unknown)
+    }
+}
+
+impl Shape {
+    /// Restricts the shape to what `nico init` generates.
+    pub(crate) fn use_defaults(&mut self) {
+        (self.drains, self.rolls_back) = (true, true);
+        if self.distribution == Distribution::Unknown {
+            self.distribution = Distribution::K3s;
+        }
     }
 }
 
@@ -168,10 +180,18 @@ pub(crate) enum Event {
     FlipNodeReady(usize),
     /// A user pushes a commit for a cluster.
     Push(usize, Quality),
+    /// Like [`Event::Push`], for a commit that changes this part.
+    Change(usize, Part, Quality),
+    /// A bot pushes a commit that changes these files, and no system.
+    PushUnrelated(usize, ChangedFiles),
+    /// Comparisons of commits stop or resume to finish.
+    ToggleSlowEvaluation,
     /// A user reverts a cluster to the first commit.
     Revert(usize),
     /// A user runs `nico rollback`, with or without `--allow-downgrade`.
     RollBack(usize, bool),
+    /// A user runs `nico reconcile`.
+    Retry(usize),
     TogglePause(usize),
     /// The Git server becomes unreachable or reachable.
     ToggleGit,
@@ -228,8 +248,16 @@ pub(crate) enum Event {
     Upkeep(usize, Upkeep),
     /// All clusters get failure domains.
     UseRacks,
-    /// The workers with even numbers become a group that goes first.
-    UseCanaries,
+    /// All clusters get the settings that `nico init` writes.
+    UseDefaults,
+    /// The workers with even numbers become a group that goes first, with a budget of 1 if this is set.
+    UseCanaries(bool),
+    /// A user declares a `NoExecute` taint for all machines.
+    TaintAll,
+    /// A user declares or removes a label for the Node of a machine.
+    ToggleNodeLabel(usize),
+    /// A user overwrites the labels of a Node by hand, and adds one.
+    EditNode(usize),
     /// A user declares or removes a `NoExecute` taint.
     ToggleTaint(usize),
     /// All machines get power control, and all clusters remediation.
@@ -327,6 +355,37 @@ impl Quality {
         }
         self
     }
+}
+
+/// The events that matter most with the settings of `nico init`.
+pub(crate) fn any_everyday_event() -> impl Strategy<Value = Event> {
+    let which = 0..16_usize;
+    let breaks = |after| Quality::Breaks {
+        component: Component::Kubelet,
+        machine: None,
+        after,
+    };
+    let quality = prop_oneof![
+        4 => Just(Quality::Good),
+        1 => which.clone().prop_map(Quality::DoesNotActivate),
+        1 => (0..=LATEST_BREAK).prop_map(breaks),
+        2 => (60..150_i64).prop_map(breaks),
+    ];
+    let files = prop::sample::select(&[
+        ChangedFiles::Ignored,
+        ChangedFiles::Other,
+        ChangedFiles::Nix,
+    ]);
+    let part = prop_oneof![2 => Just(Part::Motd), 1 => Just(Part::Units), 1 => Just(Part::Kernel)];
+    prop_oneof![
+        12 => (1..10_usize, 5..25_i64).prop_map(|(rounds, seconds)| Event::Run { rounds, seconds }),
+        8 => (which.clone(), files).prop_map(|(cluster, files)| Event::PushUnrelated(cluster, files)),
+        1 => which.clone().prop_map(Event::Retry),
+        1 => Just(Event::ToggleSlowEvaluation),
+        6 => (which.clone(), part, quality).prop_map(|(cluster, part, quality)| Event::Change(cluster, part, quality)),
+        1 => prop_oneof![Just(Event::TaintAll), which.clone().prop_map(Event::ToggleTaint)],
+        1 => prop_oneof![which.clone().prop_map(Event::ToggleNodeLabel), which.prop_map(Event::EditNode)],
+    ]
 }
 
 pub(crate) fn any_event() -> impl Strategy<Value = Event> {

@@ -3,23 +3,14 @@
 use nico_api::NixosConfigurationSpec;
 use nico_cluster_plan::role::Role;
 
-use crate::events::{Component, Distribution, Quality};
+use crate::commits::Commit;
+use crate::events::{Component, Distribution, LATEST_BREAK, Quality};
 
 /// Seconds from an activation or a restart of the units until Kubernetes works again.
 const RESTART: i64 = 8;
 
 /// Seconds from power-on until Kubernetes works again.
 const BOOT: i64 = 30;
-
-/// A commit of the repository.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Commit {
-    pub(crate) quality: Quality,
-    /// Minor version of Kubernetes.
-    pub(crate) minor: u32,
-    /// The value of a critical setting, which cannot be rolled back.
-    pub(crate) setting: usize,
-}
 
 /// An activated NixOS system that runs Kubernetes.
 #[derive(Clone, Debug)]
@@ -107,6 +98,10 @@ pub(crate) struct Host {
     has_containers: bool,
     /// The time at which the Kubernetes processes start.
     pub(crate) up_at: i64,
+    /// The time of the last activation that restarted nothing.
+    pub(crate) changed_at: i64,
+    /// The boot default, while the running system has booted on trial.
+    pub(crate) fallback: Option<System>,
     /// The expiry of the host's certificates, if the run simulates them.
     pub(crate) certificate_expiry: Option<i64>,
 }
@@ -133,6 +128,8 @@ impl Host {
             booted_at: 0,
             has_containers: false,
             up_at: 0,
+            changed_at: 0,
+            fallback: None,
             certificate_expiry: None,
         }
     }
@@ -195,8 +192,14 @@ impl Host {
     pub(crate) fn has_bad_revision(&self) -> bool {
         let is_known = |system: &System| system.distribution != Distribution::Unknown;
         let is_checked = self.is_control_plane() && self.system.as_ref().is_some_and(is_known);
-        self.is_broken(Component::Kubelet, i64::MAX)
-            || (is_checked && self.is_broken(Component::ApiServer, i64::MAX))
+        let soon = self.up_at.max(self.changed_at) + LATEST_BREAK;
+        self.is_broken(Component::Kubelet, soon)
+            || (is_checked && self.is_broken(Component::ApiServer, soon))
+    }
+
+    /// Whether the host's system has broken it, later than a health check has to notice.
+    pub(crate) fn has_failed_late(&self, now: i64) -> bool {
+        self.is_broken(Component::Kubelet, now) && !self.has_bad_revision()
     }
 
     /// Whether Kubernetes cannot work with the commit that the host runs.
@@ -215,7 +218,7 @@ impl Host {
             }) => {
                 component == which
                     && machine.is_none_or(|machine| machine == self.number)
-                    && now >= self.up_at + after
+                    && now >= self.up_at.max(self.changed_at) + after
             }
             _ => false,
         }
@@ -232,6 +235,11 @@ impl Host {
     }
 
     pub(crate) fn boot(&mut self, now: i64) {
+        if let Some(default) = self.fallback.take() {
+            self.system = Some(default);
+            self.drift = Drift::Unnoticed;
+            self.was_broken_by_update = false;
+        }
         self.restart(now);
         self.boots += 1;
         self.booted_at = now + BOOT - RESTART;
@@ -260,6 +268,7 @@ impl Host {
     /// Activates `#minimal`, which stops Kubernetes and deletes its data.
     pub(crate) fn reset(&mut self) {
         self.system = None;
+        self.fallback = None;
         self.data = None;
         self.join = Join::Done;
         self.drift = Drift::None;

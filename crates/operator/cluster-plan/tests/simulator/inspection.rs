@@ -31,6 +31,7 @@ impl World {
         let has_data = host.data.is_some_and(|data| data.member.is_some());
         Ok(Inspection {
             distribution: Some(distribution),
+            boot_id: Some(host.boots.to_string()),
             api_server: match self.api_server_works(number, machine) {
                 true => ApiServer::Ready,
                 false => ApiServer::NotReady("connection refused".to_owned()),

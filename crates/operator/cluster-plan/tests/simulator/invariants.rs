@@ -3,11 +3,12 @@
 //! - [`safety`]: the etcd quorum, the worker budget and bad revisions
 //! - [`progress`]: the `RollingOut` condition
 //! - [`history`]: the deployed commits and rollbacks
-//! - [`control_planes`]: drains, the etcd leader, learners and alarms
+//! - [`control_planes`]: the etcd leader, learners and alarms
 //! - [`hosts`]: drift, pauses, machine IDs, reinstalled hosts and duplicate Machines
 //! - [`joins`]: joins with credentials
 //! - [`departures`]: leaving machines
-//! - [`domains`]: failure domains
+//! - [`workers`]: budgets, waves and groups; [`domains`]: failure domains
+//! - [`pods`]: drains; [`nodes`]: labels and taints; [`watch`]: nodes that fail after their update
 //! - [`upkeep`]: restarts and certificates
 //! - [`waits`]: maintenance windows and gates
 //! - [`final_state`]: the final state, once the faults have stopped
@@ -19,16 +20,20 @@ mod final_state;
 mod history;
 mod hosts;
 mod joins;
+mod nodes;
+pub(crate) mod pods;
 mod progress;
 mod safety;
 mod upkeep;
 pub(crate) mod waits;
+pub(crate) mod watch;
+mod workers;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use kube::ResourceExt;
-use nico_api::kubernetes_cluster::{Change, KubernetesClusterStatus, Phase, conditions as kind};
+use nico_api::kubernetes_cluster::{KubernetesClusterStatus, Phase, conditions as kind};
 use nico_api::names::MachineName;
 use nico_api::node_change::NodeChange;
 use nico_api::{Machine, NixosConfiguration, condition, labels};
@@ -39,6 +44,7 @@ use nico_cluster_plan::plan::configuration::is_same_revision;
 use nico_cluster_plan::plan::readiness::has_run;
 use nico_cluster_plan::role::Role;
 
+use crate::commits::canonical;
 use crate::configuration::{machine_of, role_of as role};
 use crate::host::Join;
 use crate::world::World;
@@ -197,6 +203,8 @@ fn first_control_plane(
 
 /// A serving machine whose update a plan activates.
 struct Activation<'a> {
+    machine: MachineName,
+    is_harmless: bool,
     role: Role,
     node: Option<&'a Node>,
     /// Whether the machine has not been returned to service since its last update.
@@ -220,6 +228,11 @@ pub(crate) fn of_plan(
     waits::of_plan(world, number, observed, plan)?;
     first_activations(world, number, plan)?;
     drains(observed, plan)?;
+    nodes::of_plan(world, number, observed, plan)?;
+    pods::of_plan(world, number, observed, plan)?;
+    watch::of_plan(world, number, observed, plan)?;
+    workers::soak(world, number, observed, plan)?;
+    workers::keep_their_order(world, number, observed, plan)?;
     let activated: Vec<&NixosConfiguration> = plan
         .actions
         .iter()
@@ -246,6 +259,8 @@ pub(crate) fn of_plan(
     let activations: Vec<Activation<'_>> = activated
         .iter()
         .map(|configuration| Activation {
+            machine: machine_of(configuration),
+            is_harmless: pods::is_staged_harmless(configuration),
             role: role(configuration),
             is_in_progress: NodeChange::of(configuration).changing_since.is_some(),
             node: nodes
@@ -254,7 +269,9 @@ pub(crate) fn of_plan(
         })
         .collect();
     one_control_plane(world, number, observed, plan, &activations)?;
-    workers(world, number, observed, plan, nodes, &activations)
+    [true, false].into_iter().try_for_each(|canaries| {
+        workers::keep_their_budget(world, number, observed, plan, canaries, &activations)
+    })
 }
 
 fn nodes(observed: &Observed) -> &[Node] {
@@ -380,47 +397,6 @@ fn one_control_plane(
     Ok(())
 }
 
-fn workers(
-    world: &World,
-    number: usize,
-    observed: &Observed,
-    plan: &Plan,
-    nodes: &[Node],
-    activations: &[Activation<'_>],
-) -> Result<(), String> {
-    let budget = world.clusters[number].shape.budget;
-    let activations = activations
-        .iter()
-        .filter(|it| !it.is_in_progress)
-        .filter(|it| it.role == Role::Worker && it.node.is_some_and(|node| node.ready))
-        .count();
-    if activations == 0 {
-        return Ok(());
-    }
-    let is_down = |configuration: &&&NixosConfiguration| {
-        let machine = &configuration.spec.machine_ref.name;
-        has_joined(world, number, configuration)
-            && role(configuration) == Role::Worker
-            // A worker whose join waits for the updates of the others cannot block them.
-            && !plan.status.blockers.iter().any(|it| {
-                it.machine.as_ref() == Some(machine) && it.change == Change::Join
-            })
-            // Without a Node or a record of having run, the machine is indistinguishable from a new one.
-            && (has_run(configuration) || nodes.iter().any(|node| node.name == *machine))
-            && NodeChange::of(configuration).changing_since.is_none()
-            && !nodes.iter().any(|node| node.name == *machine && node.ready)
-    };
-    let members = members(observed, plan);
-    let down = members.iter().filter(is_down).count();
-    let in_progress = changing(world, number, &members, Role::Worker);
-    if activations + down + in_progress > budget {
-        return Err(format!(
-            "{activations} worker updates start while {down} workers are down and {in_progress} are being updated; the budget is {budget}"
-        ));
-    }
-    Ok(())
-}
-
 /// The configurations of the selected machines.
 fn members<'a>(observed: &'a Observed, plan: &Plan) -> Vec<&'a NixosConfiguration> {
     let selected = [
@@ -443,7 +419,7 @@ fn runs_already(existing: &NixosConfiguration, desired: &NixosConfiguration) -> 
     let runs = annotations.previous();
     annotations.changing_since.is_none()
         && NodeChange::of(desired).changing_since.is_none()
-        && runs.is_some_and(|runs| is_same_revision(&runs, &desired.spec))
+        && runs.is_some_and(|runs| is_same_revision(&canonical(&runs), &canonical(&desired.spec)))
 }
 
 /// Whether a configuration has ever been applied to its machine, regardless of its status.

@@ -6,7 +6,7 @@
 //! the faults stop, every cluster must converge to its spec.
 //!
 //! - [`events`]: the events of a run; [`world`]: their effects
-//! - [`host`], [`cluster`], [`etcd`], [`secrets`], [`configuration`]: the true state
+//! - [`commits`], [`host`], [`cluster`], [`etcd`], [`secrets`], [`configuration`]: the true state
 //! - [`view`], [`inspection`]: the state that the operator observes
 //! - [`operator`]: observes, plans, and performs one action at a time
 //! - [`invariants`]: the properties that must hold; [`coverage`]: the situations that runs must reach
@@ -18,6 +18,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic here")]
 
 mod cluster;
+mod commits;
 mod configuration;
 mod coverage;
 mod etcd;

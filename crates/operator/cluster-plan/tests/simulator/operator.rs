@@ -5,15 +5,18 @@ use std::rc::Rc;
 
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::KubernetesClusterStatus;
-use nico_api::names::MachineName;
+use nico_api::names::{CommitId, MachineName};
+use nico_api::nixos_configuration::Trial;
 use nico_api::node_change::NodeChange;
 use nico_api::{MachineOperation, NixosConfiguration, labels};
 use nico_cluster_plan::action::Action;
 use nico_cluster_plan::contact::Contact;
+use nico_cluster_plan::leases::Leases;
 use nico_cluster_plan::observed::{Drain, KubeconfigState, Node};
 use nico_cluster_plan::plan::{self, Intervals};
 use nico_cluster_plan::role::Role;
 
+use crate::commits::systems;
 use crate::configuration::machine_of;
 use crate::coverage::Situation;
 use crate::invariants::{self, Decision, Disruption};
@@ -33,6 +36,11 @@ pub(crate) struct Operator {
     pub(crate) failing_since: BTreeMap<MachineName, i64>,
     /// Whether this process has evicted a Pod, and so follows its replacement.
     pub(crate) has_evicted: bool,
+    /// The time of its last eviction, for as long as it follows evicted Pods.
+    pub(crate) evicted_at: Option<i64>,
+    pub(crate) leases: Leases,
+    /// The commits that are being compared.
+    pub(crate) comparing: Option<(CommitId, CommitId)>,
     /// The Node on which that replacement cannot start, and the time since which the operator has seen that.
     pub(crate) stuck_pod: Option<(MachineName, i64)>,
     pub(crate) fails_next_action: bool,
@@ -82,6 +90,10 @@ impl World {
         if invariants::has_finished_rollback(&plan.status) {
             self.coverage.record(Situation::RollbackFinished);
         }
+        let retried = |it: &KubernetesClusterStatus| it.source.as_ref()?.retried_step;
+        if retried(&plan.status) > observed.cluster.status.as_ref().and_then(retried) {
+            self.add_to_timeline("retry");
+        }
         let is_idle = plan.actions.is_empty()
             && self.clusters[number].object.status.as_ref() == Some(&plan.status);
         if !plan.actions.is_empty() {
@@ -116,6 +128,10 @@ impl World {
             cluster.decisions.insert(machine, decision);
         }
         self.log(&format!("c-{number} {}", short(action)));
+        if is_for_workload_cluster(action) {
+            self.add_to_timeline(&short(action));
+        }
+        invariants::watch::note(&mut self.clusters[number], action);
         let decision = Rc::clone(&self.clusters[number].operator.decision);
         let uid = self.clusters[number].object.uid().unwrap();
         let name = self.clusters[number].object.name_any();
@@ -133,8 +149,21 @@ impl World {
                 let annotations = self.clusters[number].object.annotations_mut();
                 annotations.remove(labels::ROLLBACK);
             }
-            Action::KeepApprovals(_) => {
-                unreachable!("no simulated cluster has `spec.deletionProtection`")
+            Action::KeepApprovals(names) => {
+                let annotations = self.clusters[number].object.annotations_mut();
+                annotations.insert(labels::APPROVED_REMOVALS.to_owned(), names.join(" "));
+            }
+            Action::EndTrial {
+                name,
+                boot_id,
+                has_passed,
+                ..
+            } => {
+                if let Some(found) = self.clusters[number].configurations.get_mut(name) {
+                    found
+                        .annotations_mut()
+                        .insert(Trial::annotation(*has_passed).to_owned(), boot_id.clone());
+                }
             }
             Action::RecoverJoinToken { .. } => unreachable!("no simulated host is surveyed"),
             Action::StopReset { name, .. } => {
@@ -142,7 +171,7 @@ impl World {
                     found.annotations_mut().remove(labels::REMOVAL_APPROVED);
                 }
             }
-            Action::RequestBackup(_) => unreachable!("no simulated cluster has `spec.backup`"),
+            Action::RequestBackup(backup) => self.back_up(number, backup),
             Action::RemoveFinalizer => {
                 self.clusters[number].is_gone = true;
                 let is_owned =
@@ -300,6 +329,7 @@ impl World {
             }
             Action::EvictPod { machine, .. } => {
                 self.clusters[number].operator.has_evicted = true;
+                self.clusters[number].operator.evicted_at = Some(self.now);
                 if let Some(node) = self.clusters[number].nodes.get_mut(machine) {
                     node.has_pod &= node.is_blocked_by_budget;
                 }
@@ -349,11 +379,16 @@ impl World {
                 self.operations
                     .retain(|it| it.metadata.uid.as_ref() != Some(uid));
             }
+            Action::RetryConfiguration { name, request, .. } => {
+                if let Some(found) = self.clusters[number].configurations.get_mut(name) {
+                    found
+                        .annotations_mut()
+                        .insert(labels::RECONCILE_AT.to_owned(), request.clone());
+                }
+            }
             Action::SetSecretOwner { .. }
             | Action::DeleteNodePassword { .. }
-            | Action::RetryConfiguration { .. }
             | Action::StageReset { .. }
-            | Action::EndTrial { .. }
             | Action::MarkInstalled { .. }
             | Action::PublishKubeconfig(_)
             | Action::RenewKubeconfig { .. } => {}
@@ -388,7 +423,14 @@ impl World {
         let mut stored = configuration.clone();
         let generation = existing.and_then(|existing| existing.metadata.generation);
         let is_same = existing.is_some_and(|existing| existing.spec == stored.spec);
-        for key in [labels::RESTORED, labels::PAUSED, labels::REMOVAL_APPROVED] {
+        for key in [
+            labels::RESTORED,
+            labels::PAUSED,
+            labels::REMOVAL_APPROVED,
+            labels::RECONCILE_AT,
+            labels::TRIAL_PASSED,
+            labels::TRIAL_FAILED,
+        ] {
             if let Some(value) = existing.and_then(|it| it.annotations().get(key)) {
                 let annotations = stored.annotations_mut();
                 annotations.insert(key.to_owned(), value.clone());
@@ -425,9 +467,13 @@ fn disrupted_by(action: &Action) -> Option<MachineName> {
         | Action::RollBackConfiguration { configuration, .. } => Some(machine_of(configuration)),
         // This has passed the check again, and continues an update.
         Action::UpdateJoinTarget(it) => NodeChange::of(it).changing_since.map(|_| machine_of(it)),
-        Action::DeleteConfiguration { machine, .. } | Action::DeleteNode { machine, .. } => {
-            Some(machine.clone())
-        }
+        Action::DeleteConfiguration { machine, .. }
+        | Action::DeleteNode { machine, .. }
+        | Action::EndTrial {
+            machine,
+            has_passed: false,
+            ..
+        } => Some(machine.clone()),
         _ => None,
     }
 }
@@ -441,15 +487,11 @@ fn short(action: &Action) -> String {
             format!(
                 "update {} to {}",
                 it.name_any(),
-                it.spec.reference.trim_start_matches('0')
+                systems(&it.spec.reference)
             )
         }
         Action::StageConfiguration(it) => {
-            format!(
-                "stage {} to {}",
-                it.name_any(),
-                it.spec.reference.trim_start_matches('0')
-            )
+            format!("stage {} to {}", it.name_any(), systems(&it.spec.reference))
         }
         Action::RecordHealth(it) => {
             format!(
@@ -490,6 +532,10 @@ fn short(action: &Action) -> String {
         Action::EvictPod { machine, .. } => format!("evict from {machine}"),
         Action::RestoreNode { machine, .. } => format!("restore Node {machine}"),
         Action::DeleteNode { machine, .. } => format!("delete Node {machine}"),
+        Action::RequestBackup(_) => "back up".to_owned(),
+        Action::EditNode { machine, edit, .. } => {
+            format!("{machine} {}", edit.describe().join(", "))
+        }
         other => format!("{other:?}"),
     }
 }

@@ -7,7 +7,8 @@ use proptest::sample::Index;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
 
-use crate::events::{self, Component, Event, Quality, Setup};
+use crate::commits::Part;
+use crate::events::{self, Component, Event, Quality, Setup, Shape};
 use crate::world::{Upkeep, World, any_upkeep, any_waits};
 
 /// The maximum number of events in a random run.
@@ -109,6 +110,47 @@ impl Script {
         if seed % 7 == 6 {
             events.insert(0, Event::UseRemediation);
         }
+        // Independent of the choices above.
+        let has_defaults = seed / 4 % 2 == 1;
+        if has_defaults {
+            let everyday =
+                prop::collection::vec((any::<Index>(), events::any_everyday_event()), 0..40);
+            // Half of these runs begin without faults, which rarely leave a rollout alone.
+            let is_calm = seed / 8 % 2 == 1;
+            setup.starts_ready |= is_calm;
+            for (place, event) in everyday.new_tree(&mut runner).unwrap().current() {
+                events.insert(
+                    if is_calm {
+                        0
+                    } else {
+                        place.index(events.len() + 1)
+                    },
+                    event,
+                );
+            }
+            if seed % 16 == 13 {
+                let quality = Quality::Breaks {
+                    component: Component::Kubelet,
+                    machine: (seed % 32 == 13).then_some(setup.clusters[0].control_planes),
+                    after: 65,
+                };
+                events.splice(
+                    ..0,
+                    [
+                        Event::Change(0, Part::Motd, quality),
+                        Event::Run {
+                            rounds: 30,
+                            seconds: 10,
+                        },
+                    ],
+                );
+            }
+            let groups = seed
+                .is_multiple_of(3)
+                .then_some(Event::UseCanaries(seed.is_multiple_of(2)));
+            events.splice(..0, [Event::UseDefaults].into_iter().chain(groups));
+            setup.clusters.iter_mut().for_each(Shape::use_defaults);
+        }
         let last = ROLLBACK.into_iter().filter(|_| seed.is_multiple_of(25));
         let fails_late = seed % 20 == 1;
         if fails_late {
@@ -131,6 +173,14 @@ impl Script {
     pub(crate) fn play(&self) -> (World, Result<(), String>) {
         let mut world = World::new(&self.setup);
         let mut play = || {
+            // A cluster has these from its start.
+            if self
+                .events
+                .iter()
+                .any(|it| matches!(it, Event::UseDefaults))
+            {
+                world.apply_event(&Event::UseDefaults)?;
+            }
             if self.setup.starts_ready {
                 world.converge()?;
             }

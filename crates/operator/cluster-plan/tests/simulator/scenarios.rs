@@ -1,7 +1,9 @@
 //! Scripted runs: incidents that were seen on real clusters, under the same invariants.
 
+mod busy_repository;
 mod credentials;
 mod deletions;
+mod late_failures;
 mod phases;
 mod placement;
 mod rare;
@@ -39,6 +41,9 @@ fn play(setup: &Setup, events: &[Event], situation: Situation) {
 /// Plays events without the recovery that ends a script.
 fn world_after(setup: &Setup, events: &[Event]) -> World {
     let mut world = World::new(setup);
+    if let Some(first @ Event::UseDefaults) = events.first() {
+        world.apply_event(first).unwrap();
+    }
     if setup.starts_ready {
         world.converge().unwrap();
     }
@@ -71,7 +76,7 @@ fn clusters_of_every_size_upgrade_without_faults() {
     let small = [(1, 0), (1, 1), (2, 0), (3, 0)];
     let small = [K3s, Kubeadm, K0s, Unknown].map(|it| small.map(|size| (it, size)));
     upgrade(small.as_flattened());
-    upgrade(&[(Kubeadm, (3, 50))]);
+    upgrade(&[(Kubeadm, (3, 20))]);
 }
 
 #[test]

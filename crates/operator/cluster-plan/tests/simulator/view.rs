@@ -7,21 +7,26 @@ use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason;
 use nico_cluster_plan::contact::Contact;
 use nico_cluster_plan::kubeconfig::Contents;
+use nico_cluster_plan::leases::Leases;
 use nico_cluster_plan::observed::components::{self, Examination, Kind, State};
 use nico_cluster_plan::observed::{
-    Etcd, EtcdMember, EtcdObject, FlakeEvaluation, GateResult, KubeconfigState, Node,
+    Comparison, Etcd, EtcdMember, EtcdObject, FlakeEvaluation, GateResult, KubeconfigState, Node,
     ObjectVersion, Observed, Problem, Published, Source, StartingPod, View, Workload,
 };
 use nico_cluster_plan::plan::queries;
 use nico_distribution::ApiServer;
 use nico_etcd::MemberId;
 
+use crate::commits;
 use crate::configuration::machine_of;
 use crate::events::{Component, Distribution};
 use crate::world::{World, at};
 
 /// Seconds for which an API server has to fail before the operator treats it as down.
 const FAILURE_THRESHOLD: i64 = 30;
+
+/// Seconds after its eviction at which a Pod runs on another Node.
+pub(crate) const POD_START: i64 = 20;
 
 /// The content of every cluster's kubeconfig Secret.
 const KUBECONFIG: &str = "
@@ -34,6 +39,7 @@ impl World {
     /// Builds the snapshot of a cluster. Like the real operator, this runs only the queries that the planner asks for.
     pub(crate) fn observe(&mut self, number: usize) -> Observed {
         let mut observed = self.objects(number);
+        observed.comparison = self.compare(number, &observed);
         let mut is_published = observed.has_responded();
         if !is_published {
             observed.workload = queries::without_kubeconfig(&observed, at(self.now));
@@ -205,7 +211,9 @@ impl World {
             source: match self.is_git_reachable {
                 true => Source::Resolved {
                     repository: "https://git.example/clusters.git".parse().unwrap(),
-                    commit: format!("{:040x}", cluster.head).parse().unwrap(),
+                    commit: commits::id(cluster.unrelated, cluster.head)
+                        .parse()
+                        .unwrap(),
                 },
                 false => Source::Unresolved(Problem {
                     reason: ClusterReason::GitUnreachable,
@@ -225,9 +233,10 @@ impl World {
             just_failed: BTreeSet::new(),
             worker_inspections: BTreeMap::new(),
             examinations: BTreeMap::new(),
-            backups: vec![],
+            backups: Vec::from_iter(cluster.backup.clone()),
             restore: None,
             evaluation: FlakeEvaluation::Passed,
+            comparison: Comparison::Unavailable,
             operations: self.operations.clone(),
         }
     }
@@ -241,6 +250,7 @@ impl World {
         let contact = &mut cluster.operator.contact;
         let contact = contact.get_or_insert_with(|| Contact::new(was_uncertain));
         if !is_reachable {
+            cluster.operator.leases = Leases::default();
             return Workload::Unreachable {
                 is_rejected: false,
                 since: contact.failed(now),
@@ -255,6 +265,12 @@ impl World {
             .map(|(name, node)| node.observed(name, with_leases))
             .collect();
         cluster.operator.last_nodes = Some(nodes.clone());
+        let silent = cluster.operator.leases.silent(&nodes, now);
+        cluster.operator.evicted_at = cluster.operator.evicted_at.filter(|_| with_leases);
+        let is_displaced = cluster
+            .operator
+            .evicted_at
+            .is_some_and(|it| self.now < it + POD_START);
         if recovered_at == Some(now) {
             cluster.operator.unnoticed = cluster.unnoticed.clone();
         }
@@ -293,6 +309,11 @@ impl World {
             local_volumes: None,
             refused_evictions: BTreeMap::new(),
             starting,
+            silent,
+            displaced: is_displaced
+                .then(|| "default/web".to_owned())
+                .into_iter()
+                .collect(),
             gates: BTreeMap::new(),
             nodes,
             not_ready: None,

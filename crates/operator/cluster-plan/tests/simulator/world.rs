@@ -2,6 +2,7 @@
 
 mod activation;
 mod convergence;
+mod defaults;
 mod deletions;
 mod effects;
 mod joins;
@@ -12,6 +13,7 @@ mod operations;
 mod placement;
 mod power;
 mod settings;
+mod trials;
 mod upkeep;
 mod waits;
 
@@ -20,14 +22,16 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use k8s_openapi::jiff::Timestamp;
+use nico_api::comparison::ChangedFiles;
 use nico_api::names::MachineName;
 use nico_api::{Machine, MachineOperation, NixosConfiguration};
 use serde_json::json;
 
 use crate::cluster::Cluster;
+use crate::commits::{self, Commit};
 use crate::coverage::Coverage;
 use crate::events::{Quality, Setup};
-use crate::host::{Commit, Host};
+use crate::host::Host;
 use crate::invariants::{self, Decision};
 
 pub(crate) use upkeep::{Upkeep, any_upkeep};
@@ -73,8 +77,13 @@ pub(crate) struct World {
     /// The changes of the critical setting that a user has approved, with the numbers of their clusters.
     approved_settings: BTreeSet<(usize, String)>,
     pub(crate) is_git_reachable: bool,
+    pub(crate) is_evaluation_slow: bool,
+    /// The files that the commits without a change of a system touch.
+    pub(crate) unrelated_files: ChangedFiles,
     pub(crate) coverage: Coverage,
     recent_log: VecDeque<String>,
+    /// Everything that NICO has done to a node, with its time.
+    pub(crate) timeline: Vec<String>,
     /// The total number of lines that have been logged.
     lines_logged: u64,
     versions: u64,
@@ -103,11 +112,16 @@ impl World {
                 quality: Quality::Good,
                 minor: FIRST_MINOR,
                 setting: 0,
+                units: 0,
+                kernel: 0,
             }],
             approved_settings: BTreeSet::new(),
             is_git_reachable: true,
+            is_evaluation_slow: false,
+            unrelated_files: ChangedFiles::Ignored,
             coverage: Coverage::default(),
             recent_log: VecDeque::new(),
+            timeline: vec![],
             lines_logged: 0,
             versions: 0,
         };
@@ -157,6 +171,10 @@ impl World {
         self.recent_log.push_back(format!("{} {line}", self.now));
     }
 
+    pub(crate) fn add_to_timeline(&mut self, line: &str) {
+        self.timeline.push(format!("{} {line}", self.now));
+    }
+
     /// The most recent log lines.
     pub(crate) fn recent_log(&self) -> String {
         Vec::from(self.recent_log.clone()).join("\n")
@@ -173,7 +191,6 @@ impl World {
 
     /// The commit that a configuration specifies.
     pub(crate) fn commit_of(&self, configuration: &NixosConfiguration) -> Commit {
-        let number = usize::from_str_radix(&configuration.spec.reference, 16).unwrap();
-        self.commits[number]
+        self.commits[commits::systems(&configuration.spec.reference)]
     }
 }

@@ -13,6 +13,7 @@ mod ranking;
 mod remediation;
 mod requests;
 mod restarts;
+mod suspicion;
 mod waits;
 
 use k8s_openapi::jiff::Timestamp;
@@ -84,7 +85,8 @@ impl Subject<'_> {
 
     fn activity(&self, notices: &[Notice]) -> String {
         let report = self.report;
-        let target = short(report.target().unwrap_or_default());
+        let deployed = report.target().unwrap_or_default();
+        let target = short(report.origin_of(deployed));
         let first_line = |it: &Concern| Cause::of(&it.message).headline;
         if let Some(restore) = self.concern(ClusterReason::Restoring) {
             return format!("restoring the cluster: {}", first_line(restore));
@@ -133,7 +135,10 @@ impl Subject<'_> {
                 format!("the rollout of {target} waits for a gate")
             }
             (Some(rollout), _) if rollout.changed == Some(0) => {
-                format!("commit {target} changes no system, so no node is drained or restarted")
+                format!(
+                    "commit {} changes no system, so no node is drained or restarted",
+                    short(deployed)
+                )
             }
             (Some(_), _) if doing.is_none() && has_problems => {
                 format!("the rollout of {target} is waiting")
@@ -142,6 +147,15 @@ impl Subject<'_> {
             (Some(_), _) => with(format!("rolling out {target}")),
             (None, Some(running)) => match doing.filter(|_| !report.ready) {
                 Some(doing) => doing,
+                None if let Some(latest) =
+                    report.revision.as_ref().filter(|it| it.commit != running) =>
+                {
+                    format!(
+                        "commit {} is deployed, with the systems of {}",
+                        latest.short_commit,
+                        short(running)
+                    )
+                }
                 None => format!("commit {} is deployed", short(running)),
             },
         }

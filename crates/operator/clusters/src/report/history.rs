@@ -70,7 +70,7 @@ impl History {
         };
         if let Some(rollback) = &self.rollback {
             let note = format!(
-                "The cluster is pinned to {} instead of {} until a newer commit arrives, or you run `nico rollback {} --cancel`.",
+                "The cluster is pinned to {} instead of {} until a newer commit changes a system, or you run `nico rollback {} --cancel`.",
                 text::short(&rollback.commit),
                 text::short(&rollback.instead_of),
                 self.name
@@ -94,9 +94,13 @@ impl Entry {
         let [started, duration] = times(entry, now);
         let rollback = entry.rollback_of.iter();
         let notes = rollback.map(|commit| format!("rollback of {}", short(commit)));
-        let notes = notes.chain(self.description());
+        let later = entry
+            .introduced_by
+            .iter()
+            .map(|_| format!("same systems up to {}", short(&entry.commit)));
+        let notes = notes.chain(self.description()).chain(later);
         Branch {
-            name: Span::new(Tone::Strong, short(&entry.commit)),
+            name: Span::new(Tone::Strong, short(entry.name())),
             cells: vec![
                 Span::new(tone(entry.result), format!("{:?}", entry.result)),
                 started.as_str().into(),

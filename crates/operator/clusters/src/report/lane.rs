@@ -37,6 +37,8 @@ pub enum Status {
 /// A change that has failed on a machine.
 #[derive(Debug)]
 pub(super) struct Failure {
+    /// The step in the record of the rollout.
+    pub(super) step: Option<FailedStep>,
     pub(super) stage: Stage,
     pub(super) reason: String,
     pub(super) message: String,
@@ -105,7 +107,11 @@ impl Stage {
             FailedStep::Apply | FailedStep::Activate | FailedStep::Confirm | FailedStep::Record => {
                 Self::Activate
             }
-            FailedStep::NodeReady | FailedStep::Gate | FailedStep::PodStart => Self::Verify,
+            FailedStep::NodeReady
+            | FailedStep::Gate
+            | FailedStep::PodStart
+            | FailedStep::Watch
+            | FailedStep::Revert => Self::Verify,
         }
     }
 }
@@ -115,6 +121,7 @@ impl Failure {
     fn recorded(annotations: &NodeChange, target: &str) -> Option<Self> {
         let failure = annotations.failure.as_ref()?;
         Some(Self {
+            step: Some(failure.step),
             stage: Stage::of_failure(failure.step),
             reason: failure
                 .reason
@@ -137,6 +144,7 @@ impl Failure {
         let is_stalled = condition::is_true(&status.conditions, STALLED);
         let is_off = ready.reason == ConfigurationReason::MachineNotReachable.as_str();
         (is_stalled || attempt.is_some() && !is_off).then(|| Self {
+            step: None,
             stage: Stage::of(attempt.and_then(|it| it.step)),
             reason: ready.reason.clone(),
             message: super::activity::details(configuration, &ready.message),

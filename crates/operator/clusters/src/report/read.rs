@@ -114,6 +114,7 @@ pub async fn without_secrets(
         examinations: BTreeMap::new(),
         backups: vec![],
         restore: None,
+        comparison: crate::observed::Comparison::Unavailable,
         evaluation: crate::observed::FlakeEvaluation::Passed,
         operations: vec![],
     })

@@ -8,7 +8,7 @@ use nico_api::explanation::Explanation;
 use nico_api::git_sync::Summary;
 use nico_api::kubernetes_cluster::{
     BlockerStatus, CertificateStatus, EtcdClusterStatus, Phase, RestartStatus, Revision, Rollback,
-    RolloutStatus, conditions as kind,
+    RolloutStatus, SourceStatus, conditions as kind,
 };
 use nico_api::reason::ClusterReason;
 use schemars::JsonSchema;
@@ -74,6 +74,9 @@ pub struct ClusterReport {
     /// The commit that the cluster should run. Absent until the Git source is resolved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub desired_commit: Option<String>,
+    /// The commits that have the current systems.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<SourceStatus>,
     /// The rollout that is in progress or has stopped.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rollout: Option<RolloutStatus>,
@@ -204,13 +207,21 @@ impl ClusterReport {
 
     /// Returns the last commit that every node ran.
     pub fn running(&self) -> Option<&str> {
-        self.revision.as_ref().map(|it| &*it.commit)
+        self.revision.as_ref().map(|it| &**it.applied())
+    }
+
+    /// Returns the commit that introduced the systems of `commit`, as far as that is known.
+    pub(super) fn origin_of<'a>(&'a self, commit: &'a str) -> &'a str {
+        let source = self.source.as_ref().filter(|it| it.commit == commit);
+        source.map_or(commit, |it| &it.introduced_by)
     }
 
     /// Returns the commit that the cluster should run.
     pub fn target(&self) -> Option<&str> {
         let rollout = self.rollout.as_ref().map(|it| &*it.target_commit);
+        let source = self.source.as_ref().filter(|_| self.rollback.is_none());
         rollout
+            .or(source.map(|it| &*it.commit))
             .or(self.desired_commit.as_deref())
             .or(self.running())
     }

@@ -169,6 +169,28 @@ fn preview(world: &World) -> PlanReport {
 }
 
 #[test]
+fn a_node_that_fails_soon_after_a_rollout_names_its_commit() {
+    for (finished, is_named) in [(900, true), (-9000, false)] {
+        let mut world = five();
+        let status = world.observed.cluster.status.as_mut().unwrap();
+        status.history = from_value(json!([
+            {"commit": "a".repeat(40), "result": "Succeeded", "finishedAt": at(finished)},
+            {"commit": "9".repeat(40), "result": "Succeeded"},
+        ]))
+        .unwrap();
+        status.rollout = Some(Default::default());
+        observed_node(&mut world, "w-01").ready = false;
+        let notice = report(&world).clusters[0].explanation.notices[0].clone();
+        assert_eq!(
+            notice.what == "w-01 is not ready after the update to aaaaaaa",
+            is_named,
+            "{notice:?}"
+        );
+        assert_eq!(notice.next_step.contains("`nico rollback "), is_named);
+    }
+}
+
+#[test]
 fn status_of_a_healthy_cluster() {
     let report = report(&five());
     assert!(report.clusters[0].ready);

@@ -22,7 +22,7 @@ pub fn of_action(action: &Action) -> Option<Event> {
         Action::EndRollback => normal(
             "RollbackEnded",
             "Update",
-            "ended the rollback, because a newer commit has arrived".to_owned(),
+            "ended the rollback, because a newer commit changes a system".to_owned(),
         ),
         Action::Adopt { orphan, .. } => normal(
             "Adopted",

@@ -2,7 +2,7 @@
 //!
 //! Only a workload that was Ready on the drained Node is followed: if its new Pod cannot start, the Pod's spec is not the cause.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::try_join_all;
 use k8s_openapi::api::core::v1::{ContainerStatus, Event, Pod};
@@ -82,6 +82,14 @@ impl Evicted {
         let pods = self.followed.keys().map(|it| not_started(client, it));
         let pods = try_join_all(pods).await?;
         Ok(self.record(pods, now))
+    }
+
+    /// The followed workloads, including those whose Pods find no Node.
+    pub(super) fn displaced(&self) -> BTreeSet<String> {
+        self.followed
+            .keys()
+            .map(|it| format!("{}/{}", it.namespace, it.name))
+            .collect()
     }
 
     /// Follows the workloads that run on a Node that is being drained, and forgets those that cannot start there.

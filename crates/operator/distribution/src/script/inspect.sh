@@ -4,6 +4,7 @@
 #
 # Output:
 #   distribution: NAME | none
+#   boot-id: ID
 #   api-server: unknown | ready | not-ready CAUSE
 #   control-plane: not-ready CAUSE    only for a ready API server
 #   holds-virtual-ip: yes | no        only if the host runs the unit virtual-ip
@@ -208,6 +209,7 @@ inspect() {
   case $etcd in running*) ;; *) token_on_disk ;; esac
   printf 'distribution: %s\napi-server: %s\nservice: %s\netcd: %s\n' \
     "$distribution" "$api_server" "$service" "$etcd"
+  sed 's/^/boot-id: /' /proc/sys/kernel/random/boot_id 2>/dev/null || :
   [ ! -s "$work/control-plane" ] || sed 's/^/control-plane: not-ready /' "$work/control-plane"
   report_virtual_ip
   read -r needs_join <"$work/join"

@@ -14,6 +14,9 @@ fn an_emptied_host_has_no_distribution_and_no_data() {
     host.path("/var/lib/rancher/k3s/server/");
     symlink("/dev/null", host.path("/etc/systemd/system/k3s.service")).unwrap();
     let expected = Inspection {
+        boot_id: std::fs::read_to_string("/proc/sys/kernel/random/boot_id")
+            .ok()
+            .map(|it| it.trim().to_owned()),
         etcd: LocalEtcd::NoData,
         ..Inspection::default()
     };

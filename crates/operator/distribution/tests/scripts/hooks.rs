@@ -70,6 +70,9 @@ fn the_exit_codes_of_hooks_are_the_answers_of_an_inspection() {
         host.hook("needs-join", &body);
         let cause = |hook| format!("{HOOKS}/{hook} exited with code {code}: last");
         let expected = Inspection {
+            boot_id: std::fs::read_to_string("/proc/sys/kernel/random/boot_id")
+                .ok()
+                .map(|it| it.trim().to_owned()),
             api_server: match code {
                 0 => ApiServer::Ready,
                 _ => ApiServer::NotReady(cause("ready")),

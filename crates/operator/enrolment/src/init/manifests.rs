@@ -20,24 +20,8 @@ pub const DIRECTORY: &str = "manifests";
 const CLUSTER: &str = "manifests/cluster.yaml";
 const MACHINES: &str = "manifests/machines.yaml";
 
-const SAFE_DEFAULTS: &str =
-    "  # Only `nico delete` erases the cluster, and a removal that loses data waits for `nico approve`.
-  deletionProtection: true
-  # The join token is copied to each machine over SSH, and never enters a Nix store.
-  secretDelivery: Host
-  # NICO's private SSH key stays in the management cluster.
-  deliverSshKey: false
-  # etcd is defragmented when that frees enough space.
-  defragmentEtcd: true
-  # A new Node takes no Pods until it has the labels and taints of its Machine.
-  startupTaint: true
-  # Machines with the same value of this label can fail together.
-  failureDomainLabel: topology.kubernetes.io/zone
-  # etcd is backed up on this schedule, before each Kubernetes upgrade, and before the cluster is deleted.
-  # Until you add `s3`, the backups are lost with the disk of the NICO server.
-  backup:
-    interval: 6h
-";
+/// The fields of every new cluster's spec. The rollout simulator reads this file too.
+const SAFE_DEFAULTS: &str = include_str!("defaults.yaml");
 
 const WAVES: &str = "    # A change that cannot affect Pods, such as a new SSH key, needs no drain.\n    harmlessChanges: {}\n";
 

@@ -1,6 +1,6 @@
 //! Evaluates configurations that do not exist yet, with the credentials, caches and limits of the controller.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use nico_api::NixosConfiguration;
@@ -12,9 +12,9 @@ use super::controller::Reconciler;
 use super::desired::{Desired, Purpose, Request};
 use super::files::Files;
 use super::step_error::StepError;
-use crate::nix::Tree;
+use crate::nix::{Evaluated, Tree};
 
-/// Tests whether the operator can fetch and evaluate a flake. No host is contacted.
+/// Fetches and evaluates flakes for the cluster controller. No host is contacted.
 #[derive(Clone, Default)]
 pub struct Evaluator(pub(super) Arc<SetOnce<Arc<Reconciler>>>);
 
@@ -40,22 +40,29 @@ impl Evaluator {
             commit,
             Files::default(),
         );
-        let outputs = requests.into_iter().map(|it| it.attribute).collect();
+        let outputs = requests
+            .into_iter()
+            .map(|it| (it.attribute, false))
+            .collect();
         let evaluated = evaluate(reconciler, &desired, &outputs).await;
-        evaluated.map_err(|error| chain(&error))
+        evaluated.map(drop).map_err(|error| chain(&error))
     }
 }
 
-async fn evaluate(
+/// Flake outputs, each with whether its disk layout is needed.
+pub(super) type Outputs = BTreeMap<FlakeAttribute, bool>;
+
+pub(super) async fn evaluate(
     reconciler: &Reconciler,
     desired: &Desired,
-    outputs: &BTreeSet<FlakeAttribute>,
-) -> Result<(), StepError> {
+    outputs: &Outputs,
+) -> Result<Vec<Evaluated>, StepError> {
     let export = desired.export(&reconciler.observer.mirrors).await?;
     let directory = &desired.request.directory;
-    let workspace = reconciler
-        .workspaces
-        .create(export.path(), directory, vec![]);
+    let workspace =
+        reconciler
+            .workspaces
+            .create(export.path(), directory, desired.files.files.clone());
     let workspace = workspace.await?;
     let tree = Tree {
         root: &workspace.tree(),
@@ -63,11 +70,15 @@ async fn evaluate(
         entry: &workspace.path().join("entry"),
         provenance: &desired.provenance(export.revisions()),
     };
-    for output in outputs {
-        let redactor = &desired.files.redactor;
-        (reconciler.nix)
-            .evaluate(&tree, output, false, outputs, redactor)
-            .await?;
+    let (all, redactor) = (outputs.keys().cloned().collect(), &desired.files.redactor);
+    let mut systems = vec![];
+    for (output, disk_layout) in outputs {
+        systems.push(
+            reconciler
+                .nix
+                .evaluate(&tree, output, *disk_layout, &all, redactor)
+                .await?,
+        );
     }
-    Ok(())
+    Ok(systems)
 }

@@ -14,11 +14,12 @@
 //! - `host_errors`: recognizes problems of the host itself, such as a full disk
 //! - `related`: finds outputs of the same source tree that other configurations need
 //! - `workspace`: the private directory of an attempt
-//! - `evaluator`: evaluates a flake before any configuration of it exists
+//! - `evaluator`: evaluates a flake before any configuration of it exists; `comparison`: compares the systems of two commits
 //! - [`checkout`]: the same source trees, for a preview
 
 mod apply;
 pub mod checkout;
+mod comparison;
 mod controller;
 mod delivery;
 mod desired;

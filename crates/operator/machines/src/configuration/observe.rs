@@ -182,7 +182,7 @@ impl Observer {
         })
     }
 
-    async fn desired(
+    pub(super) async fn desired(
         &self,
         configuration: &NixosConfiguration,
         machine: &Machine,

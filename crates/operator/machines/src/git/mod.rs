@@ -7,6 +7,7 @@
 //! - [`Mirrors`]: the set of mirrors, each of which provides `resolve` and `export`
 //! - [`MirrorError`]: the errors, by cause
 
+mod changes;
 mod error;
 mod export;
 mod large_files;

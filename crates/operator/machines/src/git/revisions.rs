@@ -58,7 +58,7 @@ impl Mirror {
         Ok(ends.lines().any(|end| cuts.lines().any(|cut| cut == end)))
     }
 
-    async fn read(&self, arguments: &[&str]) -> Result<String, MirrorError> {
+    pub(super) async fn read(&self, arguments: &[&str]) -> Result<String, MirrorError> {
         let mut command = self.git_in(&self.path());
         command.args(arguments);
         let output = self.run(TASK, command).await?;

@@ -130,7 +130,12 @@ pub(crate) fn predict(
         prediction.remarks.extend(delays(observed, now));
     }
     let blocked = assess(observed, now).rollout.blocked.into_iter();
-    let unapproved = blocked.filter(|it| matches!(it.blocker, Blocker::RemovalNotApproved(_)));
+    let unapproved = blocked.filter(|it| {
+        matches!(
+            it.blocker,
+            Blocker::RemovalNotApproved(_) | Blocker::TaintNotApproved
+        )
+    });
     rollout
         .blockers
         .splice(..0, unapproved.map(|it| it.to_string()));

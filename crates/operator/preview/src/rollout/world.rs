@@ -9,6 +9,7 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::{BlockerStatus, EtcdClusterStatus, EtcdMemberStatus, Override};
 use nico_api::names::MachineName;
+use nico_api::node_change::DrainKind;
 use nico_api::node_change::NodeChange;
 use nico_api::node_change::health_check::Phase;
 use nico_api::reason::BlockerReason;
@@ -23,7 +24,6 @@ use nico_cluster_plan::plan::Plan;
 use nico_cluster_plan::plan::configuration::without_user_fields;
 use nico_cluster_plan::plan::inventory::Inventory;
 use nico_cluster_plan::plan::readiness::has_run;
-use nico_cluster_plan::plan::rollout::TAINT_DRAIN;
 use nico_cluster_plan::role::Role;
 
 /// The result of evaluating a machine's systems.
@@ -271,7 +271,7 @@ impl<'a> World<'a> {
                 attempt,
                 cordon,
             } => {
-                let event = if attempt == TAINT_DRAIN {
+                let event = if DrainKind::parse(&attempt) == DrainKind::Taint {
                     Event::DrainedForTaint
                 } else {
                     Event::Drained

@@ -83,9 +83,7 @@ pub(super) async fn plan(
     let diff = new.diff().await.map_err(|error| by_hand(chain(&error)))?;
     let rolled_back = clusters()
         .filter(|it| it.labels().get(labels::SYNC) == Some(&sync.name_any()))
-        .filter(|it| {
-            rollback::requested(it).is_some_and(|it| it.instead_of == new.parent().as_str())
-        });
+        .filter(|it| rollback::requested(it).is_some());
     let commit = Commit {
         rolled_back: rolled_back.map(ResourceExt::name_any).collect(),
         sync: sync.clone(),

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use kube::ResourceExt;
 use nico_api::KubernetesCluster;
+use nico_api::kubernetes_cluster::HistoryEntry;
 use nico_enrolment::Error;
 use nico_git::CommitId;
 use nico_preview::report::ClusterPreview;
@@ -51,12 +52,19 @@ fn key(cluster: &KubernetesCluster) -> Key {
 /// Starts to fetch the commits of a cluster's history that are not known yet.
 pub(super) fn request_commits(ui: &Arc<WebUi>, cluster: &KubernetesCluster) {
     let history = cluster.status.as_ref().map_or(&[][..], |it| &it.history);
+    let source = cluster.status.as_ref().and_then(|it| it.source.as_ref());
+    let names = || {
+        history
+            .iter()
+            .map(HistoryEntry::name)
+            .chain(source.map(|it| &it.commit))
+    };
     let mut missing: Vec<CommitId> = vec![];
     ui.revisions.send_if_modified(|revisions| {
         let details = revisions.0.entry(key(cluster)).or_default();
-        (details.commits).retain(|id, _| history.iter().any(|it| it.commit == *id));
+        (details.commits).retain(|id, _| names().any(|it| it == id));
         details.requested.retain(|_, time| time.elapsed() < RETRY);
-        for id in history.iter().map(|it| &it.commit) {
+        for id in names() {
             let is_known = details.commits.contains_key(id) || details.lost.contains(id);
             if !is_known && !details.requested.contains_key(id) {
                 details.requested.insert(id.clone(), Instant::now());
@@ -90,11 +98,15 @@ async fn fetch_commits(ui: Arc<WebUi>, cluster: KubernetesCluster, ids: Vec<Comm
 /// Starts to compare the running systems of a cluster with those of its desired commit. Only one comparison
 /// runs at a time, because an evaluation needs much memory.
 pub(super) fn compare(ui: &Arc<WebUi>, cluster: &KubernetesCluster) -> Result<(), Error> {
-    let desired = cluster.status.as_ref().and_then(|it| it.history.first());
+    let desired = cluster.status.as_ref().and_then(|it| {
+        let source = it.source.as_ref().filter(|_| it.rollback.is_none());
+        source
+            .map(|it| &it.commit)
+            .or(it.history.first().map(|it| &it.commit))
+    });
     let refused = |why: &str| Error::Refused(format!("cannot compare the systems: {why}"));
     let commit = desired
         .ok_or_else(|| refused("the cluster has no commit yet"))?
-        .commit
         .clone();
     let (namespace, name) = key(cluster);
     let is_started = ui.revisions.send_if_modified(|revisions| {

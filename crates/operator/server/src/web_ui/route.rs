@@ -279,7 +279,10 @@ async fn cluster(
         }
         ["diff"] => {
             let deployed = |field: &str| {
-                let mut commits = cluster.entries().iter().map(|it| &it.commit);
+                let mut commits = cluster
+                    .entries()
+                    .iter()
+                    .flat_map(|it| [it.name(), &it.commit]);
                 commits
                     .find(|it| *it == reports.draft.field(field))?
                     .parse::<CommitId>()

@@ -1,4 +1,4 @@
-//! Rollbacks: an annotation pins a cluster to an earlier commit until its `ref` resolves to a new one.
+//! Rollbacks: an annotation pins a cluster to an earlier commit until a new one changes a system.
 //!
 //! The pin only replaces the desired commit, so a rollback is staged, ordered and checked like any
 //! other rollout.
@@ -9,6 +9,7 @@ use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult, Rollback};
 use nico_api::labels::ROLLBACK;
 use nico_api::names::CommitId;
 
+use super::commits;
 use crate::action::Action;
 use crate::naming::short;
 use crate::observed::{Observed, Source};
@@ -33,12 +34,23 @@ pub fn requested(cluster: &KubernetesCluster) -> Option<Rollback> {
     rollback.commit.parse::<CommitId>().ok().map(|_| rollback)
 }
 
-/// Returns the requested rollback, if the source still resolves to the commit that it replaces.
+/// Returns the requested rollback, if the source still has the systems that it replaces.
 pub fn active(observed: &Observed) -> Option<Rollback> {
-    let Source::Resolved { commit, .. } = &observed.source else {
-        return None;
-    };
-    requested(&observed.cluster).filter(|rollback| rollback.instead_of == commit.as_str())
+    let rollback = requested(&observed.cluster)?;
+    let (head, source) = (commits::head(observed)?, commits::compared(observed)?);
+    let mut names = vec![head.to_string(), source.commit, source.latest_commit];
+    if let Some(last) =
+        commits::stored(observed).filter(|it| it.introduced_by == source.introduced_by)
+    {
+        let accepted = observed.cluster.status.iter().flat_map(|it| &it.rollback);
+        names.extend(
+            accepted
+                .map(|it| it.instead_of.clone())
+                .chain([last.latest_commit]),
+        );
+    }
+    names.push(source.introduced_by);
+    names.contains(&rollback.instead_of).then_some(rollback)
 }
 
 /// Removes an annotation that has no effect any more, so that it cannot take effect again if the
@@ -63,7 +75,7 @@ pub fn propose(cluster: &KubernetesCluster, to: Option<&str>) -> Result<Proposal
         "it has no history yet; wait until the operator has reconciled it, or upgrade the operator",
     )?;
     let head = status.rollback.map(|rollback| rollback.instead_of);
-    let head = head.unwrap_or_else(|| current.commit.clone());
+    let head = head.unwrap_or_else(|| current.name().clone());
     let is_unfinished = current.rollback_of.is_some() && current.result != HistoryResult::Succeeded;
     let target = match to {
         Some(prefix) => find(history, prefix)?,
@@ -72,7 +84,7 @@ pub fn propose(cluster: &KubernetesCluster, to: Option<&str>) -> Result<Proposal
             "its history has no earlier commit that every node ran; choose one with --to, or revert the commit in Git",
         )?,
     };
-    if target.commit == head {
+    if target.commit == head || *target.name() == head {
         return Err(format!(
             "{} is its newest commit; use --cancel to end a rollback",
             short(&head)
@@ -95,24 +107,26 @@ pub fn propose(cluster: &KubernetesCluster, to: Option<&str>) -> Result<Proposal
 }
 
 fn previous(history: &[HistoryEntry]) -> Option<&HistoryEntry> {
-    let mut abandoned = vec![&history.first()?.commit];
+    let mut abandoned = vec![history.first()?.name()];
     history.iter().find(|entry| {
         abandoned.extend(&entry.rollback_of);
-        entry.result == HistoryResult::Succeeded && !abandoned.contains(&&entry.commit)
+        entry.result == HistoryResult::Succeeded && !abandoned.contains(&entry.name())
     })
 }
 
 /// Finds the entry of a commit, preferring one that succeeded.
 fn find<'a>(history: &'a [HistoryEntry], prefix: &str) -> Result<&'a HistoryEntry, String> {
     let start = prefix.trim().to_lowercase();
-    let matches = |entry: &&HistoryEntry| !start.is_empty() && entry.commit.starts_with(&start);
+    let matches = |entry: &&HistoryEntry| {
+        !start.is_empty() && (entry.commit.starts_with(&start) || entry.name().starts_with(&start))
+    };
     let found = Vec::from_iter(history.iter().filter(matches));
     let Some(first) = found.first() else {
         return Err(format!(
             "its history has no commit {prefix:?}; run `nico history` to list the commits"
         ));
     };
-    if found.iter().any(|entry| entry.commit != first.commit) {
+    if found.iter().any(|entry| entry.name() != first.name()) {
         return Err(format!(
             "more than one commit starts with {start}; use more digits"
         ));

@@ -8,6 +8,7 @@ use nico_api::names::MachineName;
 use nico_api::nixos_configuration::{Reboot, Trial};
 use nico_api::node_change::NodeChange;
 use nico_api::node_change::health_check::Effect;
+use nico_distribution::Service;
 
 use super::power::Power;
 use crate::observed::components::Examination;
@@ -23,6 +24,10 @@ pub struct Host {
     /// the host of another Machine, and no restore keeps it out.
     pub is_available: bool,
     pub(crate) power: Power,
+    /// The service that runs Kubernetes; `None` unless the host has just responded to an inspection.
+    pub(crate) service: Option<Service>,
+    /// The ID of the current boot, from that inspection or else from the Node.
+    pub(crate) boot_id: Option<String>,
     /// Whether a restore has emptied the host, which has not been seen in etcd since.
     pub(crate) is_emptied: bool,
     /// Whether the last probe over SSH has failed.
@@ -101,6 +106,11 @@ impl Host {
                     .and_then(|it| it.staged.as_ref())
                     .is_some_and(|staged| staged.unchanged && staged.commit == it.spec.reference)
             }),
+            service: inventory.inspected(name).map(|it| it.service),
+            boot_id: inventory
+                .inspected(name)
+                .and_then(|it| it.boot_id.clone())
+                .or_else(|| view.node?.boot_id.clone()),
             power: Power::of(view),
             is_emptied: view.machine.is_some_and(Mark::is_rejoining),
             is_unreachable: view.machine.is_some_and(|it| !it.is_discoverable()),

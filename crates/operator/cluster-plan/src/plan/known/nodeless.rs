@@ -6,6 +6,7 @@
 use nico_api::names::MachineName;
 use nico_distribution::{ApiServer, Inspection};
 
+use super::disruptive_operation::is_defragmenting;
 use crate::observed::{Node, Observed};
 
 use super::identity::node_of;
@@ -33,7 +34,17 @@ pub(crate) fn state(inventory: &Inventory<'_>, name: &MachineName) -> NodeState 
         let Some(peer) = etcd.peer_of(name) else {
             return NodeState::Missing("has no etcd member".to_owned());
         };
-        return match (peer.is_up && !peer.is_learner, peer.describe_problem()) {
+        // A member that NICO only defragments needs no repair.
+        let is_busy = inventory
+            .get(name)
+            .operations
+            .iter()
+            .any(|it| is_defragmenting(it))
+            && inventory.api_server(name) == ApiServer::Ready;
+        return match (
+            (peer.is_up || is_busy) && !peer.is_learner,
+            peer.describe_problem(),
+        ) {
             (true, _) => NodeState::Ready,
             (false, Some(problem)) => NodeState::NotReady(problem),
             (false, None) => NodeState::NotReady("etcd has no leader".to_owned()),

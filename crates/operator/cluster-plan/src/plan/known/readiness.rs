@@ -1,8 +1,8 @@
 //! Determines the state and readiness of each machine of a cluster.
 
 use k8s_openapi::jiff::Timestamp;
-use nico_api::node_change::NodeChange;
-use nico_api::node_change::health_check::Effect;
+use nico_api::node_change::health_check::{Effect, Watch};
+use nico_api::node_change::{DrainKind, NodeChange};
 
 use nico_api::NixosConfiguration;
 use nico_api::names::MachineName;
@@ -173,6 +173,15 @@ impl MachineState {
     /// The drain of the machine's Node, if NICO has started one.
     pub(crate) fn drain(&self) -> Option<&Drain> {
         self.observed_node.as_ref()?.drain.as_ref()
+    }
+
+    pub(crate) fn is_drained_for(&self, kind: DrainKind<'_>) -> bool {
+        self.drain().is_some_and(|it| it.kind() == kind)
+    }
+
+    /// The watch over the machine's update in the current rollout.
+    pub(crate) fn watch(&self) -> Option<&Watch> {
+        self.record.health_check.watch.as_deref()
     }
 
     /// The Kubernetes version that the machine runs.

@@ -139,7 +139,16 @@ pub(crate) fn expire(inventory: &Inventory<'_>, selection: &Selection) -> Option
     let mut current = departing(inventory, selection);
     current.extend(selection.kept().flat_map(|it| it.machines.clone()));
     let approved = cluster.approved_removals();
-    let kept = current.iter().filter(|it| approved.contains(it.as_str()));
-    let kept = Vec::from_iter(kept.map(ToString::to_string));
+    let taints = inventory.iter().filter_map(|(name, it)| {
+        Some(super::taints::declared(
+            name,
+            it.machine?.spec.node.as_ref()?,
+        ))
+    });
+    let current = current
+        .iter()
+        .map(ToString::to_string)
+        .chain(taints.flatten());
+    let kept = Vec::from_iter(current.filter(|it| approved.contains(it.as_str())));
     (kept.len() < approved.len()).then_some(Action::KeepApprovals(kept))
 }

@@ -51,6 +51,13 @@ pub enum Blocker {
     AnotherChangeFirst(Change, Vec<MachineName>),
     #[error("Pods have not started on {} since {} update", list(.0), if .0.len() == 1 { "its" } else { "their" })]
     PodsStarting(Vec<MachineName>),
+    /// Holds the names of the workloads.
+    #[error("the evicted Pods of {} have to run again first", list(.0))]
+    PodsDisplaced(Vec<String>),
+    #[error("{} down after getting the same change", are(.0))]
+    UpdatedNodesDown(Vec<MachineName>),
+    #[error("NoExecute taints would empty most Nodes, which needs `nico approve`")]
+    TaintNotApproved,
     #[error("an etcd member is being removed")]
     MemberRemovalFirst,
     #[error("the cluster does not have all requested machines yet")]
@@ -187,8 +194,11 @@ impl Blocker {
             }
             Self::AnotherChangeFirst(..)
             | Self::PodsStarting(_)
+            | Self::PodsDisplaced(_)
             | Self::MemberRemovalFirst
             | Self::NodeRemains => Reason::AnotherChangeFirst,
+            Self::UpdatedNodesDown(_) => Reason::UpdatedNodeDown,
+            Self::TaintNotApproved => Reason::TaintNotApproved,
             Self::MachinesMissing => Reason::MachinesMissing,
             Self::ControlPlaneUnhealthy(_) | Self::NoOtherControlPlane => {
                 Reason::ControlPlaneUnhealthy

@@ -12,6 +12,7 @@ use super::{
     gates, join_rules, outage, remediation_rules, removal_rules, restart_rules, suspects,
     worker_rules,
 };
+use super::{taints, watch};
 use crate::plan::desired::restart::Need;
 use crate::plan::known::certificates::Urgency;
 use crate::plan::known::disruptive_operation::Operation;
@@ -213,6 +214,9 @@ pub(crate) fn check(
             let restarting =
                 cluster.that(|it| it.is_restarting && is_optional && blockers.is_empty());
             blockers.extend(after(Change::Reboot, restarting));
+            if blockers.is_empty() {
+                blockers.extend(watch::blocker(cluster, machine));
+            }
         }
         Disruption::Reinstate(machine) => {
             blockers.extend(join_rules::earlier_installation(cluster, machine));
@@ -284,6 +288,7 @@ pub(crate) fn check(
                 .extend((lacks_reset && blockers.is_empty()).then_some(Blocker::ResetNotStaged));
         }
         Disruption::Taint(machine) => {
+            blockers.extend(taints::blocker(input, machine));
             blockers.extend(restart_rules::operation(cluster, machine, false));
         }
         // No etcd member depends on such a Node.

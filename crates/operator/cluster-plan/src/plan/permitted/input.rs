@@ -87,6 +87,8 @@ pub struct RolloutInput<'a> {
     pub removal_backup: Option<&'a str>,
     /// The removals that wait for a user.
     pub pending_removals: &'a [PendingRemoval],
+    /// The taints that wait for a user.
+    pub pending_taints: &'a [String],
     /// What a change of critical settings waits for: its approval, and then its backup.
     pub settings_blocker: Option<&'a Blocker>,
     /// Whether no further change may start.

@@ -79,7 +79,10 @@ pub(crate) fn turn(cluster: &ClusterState<'_>, machine: &MachineState) -> Option
     let staying = others.find_map(|node| {
         let is_activating = match machine.awaits_rejoin() || machine.lacks_system() {
             true => node.machine.is_applying(),
-            false => node.is_changing() && !node.machine.awaits_join(),
+            false => {
+                (node.is_changing() || node.is_draining() && node.machine.awaits_health_check())
+                    && !node.machine.awaits_join()
+            }
         };
         match node.active {
             Some(Change::Join | Change::Reboot | Change::Remove) => {

@@ -43,6 +43,8 @@ pub(crate) fn blockers(
     // - Both nodes are healthy and being drained. The one whose drain completes first is updated.
     let yields = |node: &RolloutNode<'_>| {
         node.is_draining() && (!is_serving || is_draining && node.machine.facts.is_serving())
+// Its last update may have taken it down already.
+&& (!node.machine.awaits_health_check() || machine.facts.is_down())
     };
     blockers.extend(cluster.busy(|it| {
         it.is_beside(machine) && !yields(it) && !outage::needs_other_control_planes(cluster, it)
@@ -96,9 +98,12 @@ pub(crate) fn rolling_restart(cluster: &ClusterState<'_>, machine: &MachineState
         Change::Join,
         cluster.that(|it| is_own(it, Stage::Joining)),
     ));
+    // A reboot would end a trial boot in the previous system.
+    let is_on_trial = machine.host.trial.is_some() && machine.facts.is_serving();
     // k3s does not start with a token that has been rotated.
-    let outdated =
-        cluster.that(|it| it.is(machine) && (machine.has_old_token || it.is_being_reconfigured()));
+    let outdated = cluster.that(|it| {
+        it.is(machine) && (machine.has_old_token || is_on_trial || it.is_being_reconfigured())
+    });
     blockers.extend(after(Change::Update, outdated));
     blockers.extend(baseline::error(machine).map(Blocker::StateUnknown));
     blockers.extend(suspects::blocker(cluster, machine));

@@ -4,6 +4,7 @@
 //! copying it to the machine.
 
 use k8s_openapi::jiff::Timestamp;
+use nico_api::node_change::DrainKind;
 
 use crate::plan::known::facts::Truth::Yes;
 use crate::plan::known::readiness::{ConfigurationState, MachineState};
@@ -66,7 +67,7 @@ impl Stage {
 pub fn of(member: &MachineState, attempt: &str) -> Stage {
     let annotations = &member.record;
     let is_failed = annotations.failure.iter().any(|it| it.attempt == attempt);
-    let is_draining = member.drain().is_some_and(|it| it.attempt == attempt);
+    let is_draining = member.is_drained_for(DrainKind::Rollout(attempt));
     let has_turn = annotations.changing_since.is_some() && annotations.failure.is_none();
     match &member.configuration {
         ConfigurationState::Absent if member.facts.has_joined == Yes => Stage::Outdated,

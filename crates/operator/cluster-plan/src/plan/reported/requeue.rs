@@ -7,14 +7,14 @@ use nico_api::kubernetes_cluster::{Change, KubernetesClusterStatus};
 use nico_api::reason::{BlockerClass, BlockerReason};
 
 use crate::action::Action;
-use crate::observed::{Observed, Workload};
+use crate::observed::{Comparison, Observed, Workload};
 use crate::role::Role;
 
 use crate::plan::known::readiness::MachineState;
 
-use crate::plan::done::assessment::Assessment;
-use crate::plan::done::rollout;
 use crate::plan::known::readiness;
+use crate::plan::steps::assessment::Assessment;
+use crate::plan::steps::rollout;
 
 /// The requeue intervals of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,6 +55,7 @@ pub(crate) fn requeue_after(
         BlockerReason::Paused
         | BlockerReason::RecordUnreadable
         | BlockerReason::SettingNotApproved
+        | BlockerReason::TaintNotApproved
         | BlockerReason::OutsideWindow
         | BlockerReason::GateClosed => false,
         BlockerReason::GateCheck => true,
@@ -74,6 +75,7 @@ pub(crate) fn requeue_after(
     if assessment.rollout.blocked.iter().any(is_waited_for)
         || assessment.rollout.moves.iter().any(drains)
         || observed.restore.is_some()
+        || observed.comparison == Comparison::Running
     {
         return intervals.starting;
     }

@@ -19,25 +19,26 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
+use nico_api::comparison::Verdict;
 use nico_api::condition::{self, ConditionStatus};
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, Phase, Revision, conditions as kind};
 use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason as Reason;
 
 use crate::naming;
-use crate::observed::{KubeconfigState, Observed, Source};
+use crate::observed::{Comparison, KubeconfigState, Observed, Source};
 use crate::role::Role;
 
 use crate::plan::desired::selection::PlaneSelection;
 use crate::plan::desired::{restart, rollback};
-use crate::plan::done::assessment::Assessment;
-use crate::plan::done::deletion::Deletion;
-use crate::plan::done::rollout::State;
-use crate::plan::done::{backups, restore};
 use crate::plan::known::history::last_status;
 use crate::plan::known::inventory::Inventory;
 use crate::plan::known::readiness::MachineState;
 use crate::plan::permitted::blocker::Blocked;
+use crate::plan::steps::assessment::Assessment;
+use crate::plan::steps::deletion::Deletion;
+use crate::plan::steps::rollout::State;
+use crate::plan::steps::{backups, restore};
 
 /// The status, reason and message of one condition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -89,7 +90,14 @@ pub fn of(
     status.phase = Some(phase);
     let deployed = report.deployed(&ready);
     status.history = report.history(deployed.is_some());
-    status.revision = deployed.or(last_status(observed).revision);
+    status.revision = deployed
+        .or(last_status(observed).revision)
+        .map(|it| report.with_latest_commit(it));
+    status.source = assessment
+        .source
+        .clone()
+        .map(Box::new)
+        .or(last_status(observed).source);
     status.rollback = match observed.source {
         Source::Resolved { .. } => rollback::active(observed),
         Source::Unresolved(_) => last_status(observed).rollback,
@@ -182,6 +190,7 @@ pub fn while_deleting(
         blockers: vec![],
         unhealthy_nodes: vec![],
         pending_removals: vec![],
+        pending_taints: vec![],
         critical_settings: None,
         last_backup: backups::last(observed),
         restore: None,
@@ -243,6 +252,24 @@ impl Report<'_> {
 
     fn source_resolved(&self) -> ConditionState {
         match &self.observed.source {
+            Source::Resolved { .. }
+                if let Comparison::Done {
+                    from,
+                    to,
+                    verdict: Verdict::Unknown(cause),
+                } = &self.observed.comparison
+                    && self
+                        .assessment
+                        .source
+                        .iter()
+                        .any(|it| it.latest_commit == from.as_str()) =>
+            {
+                ConditionState::new(
+                    false,
+                    Reason::GitFailed,
+                    format!("cannot tell whether commit {to} changes a system: {cause}"),
+                )
+            }
             Source::Resolved { repository, commit } => {
                 let reference = self.observed.cluster.spec.reference.as_deref();
                 let reference = reference
@@ -289,9 +316,27 @@ impl Report<'_> {
     fn deployed(&self, ready: &ConditionState) -> Option<Revision> {
         let is_established = last_status(self.observed).revision.is_some();
         let members = &self.assessment.members;
-        let all_are_current = !members.is_empty() && members.iter().all(MachineState::is_current);
+        let all_are_current = !members.is_empty()
+            && !self.is_changing()
+            && members.iter().all(MachineState::is_current);
         let desired_state = self.assessment.desired_state.as_ref()?;
         (all_are_current && (is_established || ready.is_true())).then(|| desired_state.revision())
+    }
+
+    /// Gives a deployed revision the name of the latest commit with its systems.
+    fn with_latest_commit(&self, revision: Revision) -> Revision {
+        let Some(source) = self
+            .assessment
+            .source
+            .as_ref()
+            .filter(|it| it.commit == *revision.applied())
+        else {
+            return revision;
+        };
+        Revision {
+            applied_commit: (source.commit != source.latest_commit).then(|| source.commit.clone()),
+            ..Revision::new(&source.latest_commit, &revision.configuration_hash)
+        }
     }
 
     /// Whether the desired revision cannot be deployed until an input changes.
@@ -332,6 +377,7 @@ impl Report<'_> {
                 .map(Blocked::status)
                 .collect(),
             pending_removals: self.assessment.pending_removals.clone(),
+            pending_taints: self.assessment.pending_taints.clone(),
             critical_settings: self.assessment.critical_settings.clone(),
             unhealthy_nodes: self.unhealthy_nodes(),
             distribution: self.distribution(),

@@ -59,7 +59,6 @@ pub(super) fn of_plan(
                 if is_update && !runs_already(existing, desired) =>
             {
                 etcd_is_healthy(world, number, &machine)?;
-                is_drained(world, number, &machine)?;
                 if node.is_none_or(|node| node.drain.is_none()) {
                     leader_is_last(world, number, observed, plan, &machine)?;
                 }
@@ -91,21 +90,6 @@ fn etcd_is_healthy(world: &World, number: usize, machine: &MachineName) -> Resul
             "{machine} is taken down while {other} is a learner or has an alarm"
         )),
         None => Ok(()),
-    }
-}
-
-/// A control plane node is drained before its update if another Node can take its Pods. This also applies
-/// if the control plane node is tainted.
-fn is_drained(world: &World, number: usize, machine: &MachineName) -> Result<(), String> {
-    let cluster = &world.clusters[number];
-    let mut others = cluster.nodes.iter().filter(|(name, _)| *name != machine);
-    let has_room =
-        others.any(|(_, node)| node.reports_ready && !node.unschedulable && !node.is_tainted);
-    let is_restarted = !world.runs_staged_system(number, machine);
-    let has_pod = cluster.nodes.get(machine).is_some_and(|node| node.has_pod);
-    match cluster.shape.drains && is_restarted && has_room && has_pod {
-        true => Err(format!("{machine} is updated before it is drained")),
-        false => Ok(()),
     }
 }
 

@@ -1,11 +1,16 @@
-//! The disruption of a working worker never begins while NICO disrupts one in another failure domain.
+//! The disruption of a working worker never begins while NICO disrupts one in another failure domain, and a control
+//! plane is spread over them.
 
+use nico_api::labels::CLUSTER;
 use nico_api::names::MachineName;
 use nico_api::node_change::NodeChange;
+use nico_cluster_plan::action::Action;
 use nico_cluster_plan::observed::Observed;
 use nico_cluster_plan::plan::Plan;
+use nico_cluster_plan::role::Role;
 
 use super::waits::begins;
+use crate::events::Choice;
 use crate::world::World;
 
 pub(super) fn of_plan(
@@ -14,9 +19,12 @@ pub(super) fn of_plan(
     observed: &Observed,
     plan: &Plan,
 ) -> Result<(), String> {
-    if observed.cluster.spec.failure_domain_label.is_none() || world.clusters[number].is_deleted() {
+    if observed.cluster.spec.failure_domain_label.as_deref() != Some("rack")
+        || world.clusters[number].is_deleted()
+    {
         return Ok(());
     }
+    spreads_control_plane(world, observed, plan)?;
     let workers = Vec::from_iter(
         plan.status
             .selected_data_plane_machines
@@ -65,6 +73,46 @@ pub(super) fn of_plan(
         {
             return Err(format!(
                 "{machine} and {other} are disrupted in different domains"
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// No new control plane machine is taken from a domain while a free one is in a domain with fewer members.
+fn spreads_control_plane(world: &World, observed: &Observed, plan: &Plan) -> Result<(), String> {
+    let claims = Vec::from_iter(plan.actions.iter().filter_map(|it| match it {
+        Action::Claim {
+            machine,
+            role: Role::ControlPlane,
+            ..
+        } => Some(machine),
+        _ => None,
+    }));
+    // A former member goes first, and another cluster or a selector may need the free machine.
+    let is_new = |name: &MachineName| {
+        world.hosts.get(name).is_some_and(|it| it.up_at == 0) && !world.recreated.contains(name)
+    };
+    let is_unrestricted = world.clusters.len() == 1
+        && observed.cluster.spec.control_plane.machine_selector == Some(Choice::Every.selector());
+    let members = |name: &MachineName| {
+        let all = observed
+            .claimed(Role::ControlPlane)
+            .chain(claims.iter().copied());
+        all.filter(|it| world.hosts[*it].number % 3 == world.hosts[name].number % 3)
+            .count()
+    };
+    for claimed in claims.iter().filter(|it| is_unrestricted && is_new(it)) {
+        let mut free = world.machines.iter().filter(|(name, it)| {
+            is_new(name)
+                && !claims.contains(name)
+                && it.label(CLUSTER).is_none()
+                && it.is_discoverable()
+                && !it.spec.maintenance
+        });
+        if let Some((better, _)) = free.find(|it| members(it.0) + 1 < members(claimed)) {
+            return Err(format!(
+                "{claimed} joins a crowded domain although {better} is free"
             ));
         }
     }

@@ -3,6 +3,7 @@
 use kube::ResourceExt;
 use kube::core::{Selector, SelectorExt};
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, conditions as kind};
+use nico_api::machine_operation::OperationType;
 use nico_api::names::MachineName;
 use nico_api::node_change::NodeChange;
 use nico_api::{Machine, condition, labels};
@@ -10,6 +11,7 @@ use nico_cluster_plan::plan::configuration::is_same_revision;
 use nico_cluster_plan::role::Role;
 
 use crate::cluster::Cluster;
+use crate::commits::{canonical, systems};
 use crate::events::{Component, Distribution};
 use crate::host::Drift;
 use crate::world::World;
@@ -84,6 +86,7 @@ fn of_final_cluster_state(world: &World, number: usize) -> Result<(), String> {
     operations_have_finished(world, cluster)?;
     if !is_short {
         super::upkeep::of_final_state(world, number, &status)?;
+        super::nodes::of_final_state(world, cluster)?;
     }
     for configuration in cluster.configurations.values() {
         let machine: MachineName = configuration.spec.machine_ref.name.parse().unwrap();
@@ -100,10 +103,11 @@ fn of_final_cluster_state(world: &World, number: usize) -> Result<(), String> {
         let mut annotations = NodeChange::of(configuration);
         annotations.failure = None;
         let runs = host.system.as_ref().map(|system| &system.spec);
-        if configuration.spec.reference != cluster.desired_commit()
-            || !runs.is_some_and(|runs| is_same_revision(runs, &configuration.spec))
+        if systems(&configuration.spec.reference) != cluster.desired_systems()
+            || !runs.is_some_and(|runs| is_same_revision(runs, &canonical(&configuration.spec)))
             || host.drift != Drift::None
             || host.is_stranded
+            || host.fallback.is_some()
             || configuration.spec.hold
             || configuration.metadata.deletion_timestamp.is_some()
             || annotations.has_records()
@@ -216,6 +220,10 @@ fn operations_have_finished(world: &World, cluster: &Cluster) -> Result<(), Stri
         cluster.selects(&operation.spec.machine_ref.name.parse().unwrap())
             && match operation.spec.type_.is_disruptive() || operation.spec.type_.is_power() {
                 true => !operation.is_finished(),
+                // A defragmentation stays for a day, which limits how often it runs.
+                false if operation.spec.type_ == OperationType::DefragmentEtcd => {
+                    !operation.is_finished()
+                }
                 false => operation.labels().contains_key(labels::CLUSTER),
             }
     });

@@ -1,8 +1,11 @@
 //! Invariants of `status.history`.
 
 use nico_api::kubernetes_cluster::{HistoryResult, KubernetesClusterStatus};
+use nico_api::node_change::FailedStep;
 use nico_cluster_plan::observed::Observed;
+use nico_cluster_plan::plan::attempt;
 
+use crate::commits::systems;
 use crate::world::World;
 
 /// The history starts with the desired commit, and is never the only reason for a status write.
@@ -13,18 +16,58 @@ pub(super) fn of_status(
     after: &KubernetesClusterStatus,
 ) -> Result<(), String> {
     let cluster = &world.clusters[number];
-    let newest = after.history.first().map(|entry| &entry.commit);
-    if world.is_git_reachable && !cluster.is_deleted() && newest != Some(&cluster.desired_commit())
+    let newest = after.history.first().map(|entry| systems(&entry.commit));
+    if world.knows_head(number)
+        && !cluster.is_deleted()
+        && newest != Some(cluster.desired_systems())
     {
         return Err(format!("the history starts with {newest:?}"));
     }
     let before = observed.cluster.status.clone().unwrap_or_default();
+    keeps_failure(observed, after)?;
     let with_old_history = KubernetesClusterStatus {
         history: before.history.clone(),
         ..after.clone()
     };
     match before.history != after.history && before == with_old_history {
         true => Err(format!("only the history changes, to {:?}", after.history)),
+        false => Ok(()),
+    }
+}
+
+/// Another name for systems that have failed on a node does not start another rollout of them.
+fn keeps_failure(observed: &Observed, after: &KubernetesClusterStatus) -> Result<(), String> {
+    let before = observed
+        .cluster
+        .status
+        .as_ref()
+        .filter(|it| it.rollback == after.rollback);
+    let (Some(old), Some(new)) = (before.and_then(|it| it.rollout.as_ref()), &after.rollout) else {
+        return Ok(());
+    };
+    let is_renamed = old.target_commit != new.target_commit
+        && systems(&old.target_commit) == systems(&new.target_commit)
+        && old.target_hash == new.target_hash;
+    let Some(failure) = old
+        .failure
+        .as_ref()
+        .map(|it| &it.failure)
+        .filter(|_| is_renamed)
+    else {
+        return Ok(());
+    };
+    let mut cluster = observed.cluster.clone();
+    cluster
+        .status
+        .as_mut()
+        .unwrap()
+        .rollout
+        .as_mut()
+        .unwrap()
+        .failure = None;
+    let has_same_settings = attempt::current(&cluster) == failure.attempt;
+    match has_same_settings && failure.step >= FailedStep::Activate && !failure.interrupted {
+        true => Err("a commit that changes no system retries a failed one".to_owned()),
         false => Ok(()),
     }
 }

@@ -70,6 +70,7 @@ fn starts_nothing(
         | Action::StageConfiguration(it)
         | Action::UpdateJoinTarget(it) => Some(machine_of(it)),
         Action::UpdateConfiguration(it) => Some(machine_of(it)).filter(|it| !is_drained(it)),
+        Action::DrainNode { .. } if super::pods::is_late_drain(cluster, action) => None,
         Action::DrainNode { machine, .. }
         | Action::DeleteNode { machine, .. }
         | Action::RequestJoin { machine, .. } => Some(machine.clone()),

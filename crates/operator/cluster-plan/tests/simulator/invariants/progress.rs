@@ -5,10 +5,12 @@ use nico_api::condition;
 use nico_api::kubernetes_cluster::conditions::ROLLING_OUT;
 use nico_api::reason::{ClusterReason, ConfigurationReason};
 use nico_cluster_plan::observed::{Observed, Workload};
-use nico_cluster_plan::plan::Plan;
+use nico_cluster_plan::plan::{Plan, drift};
 
 use super::{has_joined, members};
+use crate::commits::systems;
 use crate::configuration::{has_reason, machine_of, reason_of};
+use crate::host::Drift;
 use crate::world::World;
 
 pub(super) fn of_plan(
@@ -45,7 +47,7 @@ fn every_node_is_current(
     number: usize,
     nodes: &[&NixosConfiguration],
 ) -> Result<(), String> {
-    let head = world.clusters[number].desired_commit();
+    let head = world.clusters[number].desired_systems();
     for configuration in nodes {
         let machine = machine_of(configuration);
         let host = &world.hosts[&machine];
@@ -53,7 +55,15 @@ fn every_node_is_current(
         let Some(system) = host.system_of(number) else {
             continue;
         };
-        if configuration.spec.hold || (world.is_git_reachable && system.spec.reference != head) {
+        // A boot has ended a trial, and the host has not reported that yet.
+        let has_fallen_back = host.drift != Drift::None
+            && systems(&configuration.spec.reference) == head
+            && !drift::is_reported(configuration);
+        if configuration.spec.hold
+            || (world.knows_head(number)
+                && systems(&system.spec.reference) != head
+                && !has_fallen_back)
+        {
             return Err(format!("RollingOut is Finished, and {machine} is outdated"));
         }
         if host.was_broken_by_update {

@@ -1,6 +1,6 @@
 //! Invariants about the true effects of NICO's actions, regardless of the state that it observed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use nico_api::names::MachineName;
 use nico_api::node_change::NodeChange;
@@ -27,6 +27,8 @@ pub(crate) enum Disruption {
 /// between a decision and its effect.
 #[derive(Debug, Default)]
 pub(crate) struct Decision {
+    /// The result of [`super::pods::undrained`].
+    pub(super) undrained: BTreeMap<MachineName, bool>,
     /// The machines that worked and whose Nodes were Ready.
     pub(crate) working: BTreeSet<MachineName>,
     /// The machines whose Nodes were Ready.
@@ -76,6 +78,7 @@ impl Decision {
         let configurations = cluster.configurations.values();
         let in_progress = configurations.filter(|it| NodeChange::of(it).changing_since.is_some());
         Self {
+            undrained: super::pods::undrained(world, number, observed),
             in_progress: in_progress.map(machine_of).collect(),
             staying: plan.status.selected_control_plane_machines.clone(),
             made_at: world.now,
@@ -199,10 +202,15 @@ pub(crate) fn of_budget(
     if world.hosts[machine].is_control_plane() || !is_taken_down(machine) || has_its_place {
         return Ok(());
     }
+    let is_canary = |name: &MachineName| cluster.is_canary(world.machines.get(name));
     let workers = cluster.joined().filter(|(_, role)| *role == Role::Worker);
     let down: Vec<String> = workers
         .map(|(name, _)| name)
-        .filter(|name| cluster.selects(name) && !world.kubelet_works(number, name))
+        .filter(|name| {
+            cluster.selects(name)
+                && is_canary(name) == is_canary(machine)
+                && !world.kubelet_works(number, name)
+        })
         // Without a Node, a worker is indistinguishable from a new one.
         .filter(|name| {
             is_taken_down(name)
@@ -210,7 +218,7 @@ pub(crate) fn of_budget(
         })
         .map(|name| name.to_string())
         .collect();
-    match down.len() > cluster.shape.budget {
+    match down.len() > cluster.budget(is_canary(machine)) {
         true => Err(format!(
             "{machine} is restarted, and the workers {down:?} are down"
         )),

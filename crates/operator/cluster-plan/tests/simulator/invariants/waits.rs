@@ -35,6 +35,9 @@ pub(super) fn begins(
     };
     let is_reboot = |it: &MachineOperation| it.spec.type_ == OperationType::Reboot;
     let (machine, reboots) = match action {
+        Action::DrainNode { .. } if super::pods::is_late_drain(&world.clusters[number], action) => {
+            return None;
+        }
         Action::DrainNode {
             machine, attempt, ..
         } => {

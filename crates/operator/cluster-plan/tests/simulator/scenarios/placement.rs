@@ -50,8 +50,10 @@ fn no_two_domains_are_disrupted_at_once() {
 
 #[test]
 fn a_bad_commit_stays_in_the_first_group() {
-    let (mut world, batches) =
-        batches(&[Event::UseCanaries, push_that_breaks(Component::Kubelet, 10)]);
+    let (mut world, batches) = batches(&[
+        Event::UseCanaries(false),
+        push_that_breaks(Component::Kubelet, 10),
+    ]);
     assert_eq!(
         BTreeSet::from_iter(batches.into_iter().flatten()),
         [2, 4, 6].into()

@@ -113,7 +113,7 @@ fn configure(window: Option<MaintenanceScope>) -> Event {
 
 /// The machines that run the newest commit.
 fn updated(world: &World) -> Vec<&str> {
-    let head = world.clusters[0].desired_commit();
+    let head = crate::commits::id(0, world.clusters[0].desired_systems());
     let hosts = world
         .hosts
         .iter()

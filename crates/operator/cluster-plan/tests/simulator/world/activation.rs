@@ -5,6 +5,7 @@ use nico_api::NixosConfiguration;
 use nico_api::names::MachineName;
 use nico_api::node_change::{FailedStep, NodeChange};
 use nico_api::reason::ConfigurationReason as Reason;
+use nico_cluster_plan::plan::configuration::is_same_revision;
 use nico_cluster_plan::plan::{cluster_init, readiness};
 use nico_cluster_plan::role::Role;
 
@@ -51,8 +52,22 @@ impl World {
             true => self.update(configuration, system)?,
             false => self.join(&machine, system)?,
         };
+        self.add_to_timeline(&format!("{machine} activates {commit}"));
         self.log(&format!("{machine} activates commit {commit}: {reason:?}"));
         Ok(reason)
+    }
+
+    /// Whether the activation of a system would leave the Pods of a host alone.
+    pub(crate) fn is_harmless(&self, machine: &MachineName, new: &System) -> bool {
+        let host = &self.hosts[machine];
+        self.clusters[new.cluster].spares_harmless_changes()
+            && host.system_of(new.cluster).is_some_and(|old| {
+                let mut spec = old.spec.clone();
+                spec.reference.clone_from(&new.spec.reference);
+                old.commit.units == new.commit.units
+                    && old.token == new.token
+                    && is_same_revision(&spec, &new.spec)
+            })
     }
 
     /// Replaces a system of the same cluster. A failed activation is undone, which also restarts
@@ -70,12 +85,30 @@ impl World {
             .any(|bad| system.commit.quality == bad(host.number));
         let decision = self.clusters[number].decisions[machine].clone();
         let worked = host.works(now) && decision.working.contains(machine);
+        let is_harmless = self.is_harmless(machine, &system);
+        let is_rollback = NodeChange::of(configuration).failure.is_some();
+        if is_harmless {
+            self.coverage.record(Situation::HarmlessChange);
+        } else if readiness::has_run(configuration) {
+            invariants::pods::of_disruption(machine, &decision, is_rollback)?;
+        }
         self.disrupt(number, machine, Disruption::Restart, &decision, |world| {
             let host = world.hosts.get_mut(machine).unwrap();
-            host.restart(now);
-            // After a restore, NICO treats a machine that was down as new until its activation succeeds.
-            let was_serving = worked && readiness::has_run(configuration);
-            host.cause = Cause::Nico { was_serving };
+            // Any activation starts the units that have stopped.
+            if is_harmless && host.works(now) && !host.was_removed {
+                host.changed_at = if fails { host.changed_at } else { now };
+            } else {
+                host.restart(now);
+                // After a restore, NICO treats a machine that was down as new until its activation succeeds.
+                let was_serving = worked && readiness::has_run(configuration);
+                host.cause = Cause::Nico { was_serving };
+            }
+            let has_other_kernel = |it: &System| it.commit.kernel != system.commit.kernel;
+            if system.spec.activation.is_some() && host.system.iter().any(has_other_kernel) {
+                let default = host.fallback.take().or(host.system.clone());
+                host.boot(now);
+                host.fallback = default.filter(|it| has_other_kernel(it) && !fails);
+            }
             if !fails {
                 let runs = host.system.as_ref().map(|it| &it.spec.reference);
                 host.is_stranded &= runs == Some(&system.spec.reference);
@@ -87,6 +120,7 @@ impl World {
         })?;
         // A rollback is not checked, because the failed update already counts against the worker budget.
         match NodeChange::of(configuration).failure {
+            None if is_harmless => {}
             None => invariants::of_budget(self, number, machine, &decision)?,
             Some(it) if it.step == FailedStep::PodStart => {
                 self.coverage.record(Situation::RolledBackLate);
@@ -94,6 +128,10 @@ impl World {
             Some(it) if it.step == FailedStep::Gate => {
                 self.coverage.record(Situation::RolledBackByGate);
             }
+            Some(it) if it.step == FailedStep::Watch => {
+                self.coverage.record(Situation::RolledBackByWatch);
+            }
+            Some(it) if it.step == FailedStep::Revert => self.coverage.record(Situation::Reverted),
             Some(_) => {}
         }
         if fails {

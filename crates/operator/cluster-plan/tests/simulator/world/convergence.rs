@@ -8,8 +8,9 @@ use nico_api::reason::ClusterReason;
 use nico_cluster_plan::role::Role;
 
 use super::World;
+use crate::commits::Commit;
 use crate::events::{Distribution, Event, Quality};
-use crate::host::{Commit, Host};
+use crate::host::Host;
 use crate::invariants;
 
 /// Seconds without any action after which a run counts as stuck, because every timeout has expired by then.
@@ -29,6 +30,7 @@ impl World {
     /// Runs every controller once, and then advances the time.
     pub(crate) fn round(&mut self, seconds: i64) -> Result<(), String> {
         self.approve_settings();
+        self.approve_losses();
         let events = [
             Event::OperateAll,
             Event::ApplyAll,
@@ -42,6 +44,7 @@ impl World {
     /// Clears the faults of hosts and servers, and resumes everything that users have paused or blocked.
     pub(super) fn recover(&mut self) {
         self.is_git_reachable = true;
+        self.is_evaluation_slow = false;
         for host in self.hosts.values_mut() {
             host.power(true, self.now);
             host.is_ssh_up = true;
@@ -138,7 +141,8 @@ impl World {
                 self.commits.push(Commit {
                     quality: Quality::Good,
                     minor,
-                    setting: self.commits[cluster.head].setting,
+                    units: self.commits.len(),
+                    ..self.commits[cluster.head]
                 });
                 self.clusters[number].head = self.commits.len() - 1;
                 self.clusters[number].may_get_fix = false;

@@ -8,8 +8,9 @@ use nico_api::names::MachineName;
 
 use super::{World, at, parity};
 use crate::cluster::{Cluster, NodeObject};
+use crate::commits::{Commit, Part};
 use crate::events::{Event, Plane, Quality};
-use crate::host::{Cause, Commit};
+use crate::host::Cause;
 use crate::operator::Operator;
 
 impl World {
@@ -53,7 +54,11 @@ impl World {
             Event::Upkeep(number, event) => self.upkeep(number, event),
             Event::UseRemediation => self.use_remediation(),
             Event::UseRacks => self.use_racks(),
-            Event::UseCanaries => self.use_canaries(),
+            Event::UseDefaults => self.use_defaults(),
+            Event::UseCanaries(has_budget) => self.use_canaries(has_budget),
+            Event::TaintAll => self.taint_all(),
+            Event::ToggleNodeLabel(number) => self.toggle_node_label(number),
+            Event::EditNode(number) => self.node(number, super::placement::edit_by_hand),
             Event::ToggleTaint(number) => self.toggle_taint(number),
             Event::FailOperation => self.fails_next_operation = true,
             Event::Probe => {
@@ -98,9 +103,25 @@ impl World {
             Event::FlipNodeReady(number) => {
                 self.node(number, |node| node.reports_ready = !node.reports_ready);
             }
-            Event::Push(number, quality) => self.push(number, quality),
+            Event::Push(number, quality) => self.push(number, Part::Units, quality),
+            Event::Change(number, part, quality) => self.push(number, part, quality),
+            Event::PushUnrelated(number, files) => {
+                self.cluster(number).unrelated += 1;
+                self.unrelated_files = files;
+            }
+            Event::ToggleSlowEvaluation => self.is_evaluation_slow ^= true,
             Event::Revert(number) => self.cluster(number).head = 0,
             Event::RollBack(number, allows) => self.cluster(number).roll_back(allows),
+            Event::Retry(number) => {
+                let request = (
+                    nico_api::labels::RECONCILE_AT.to_owned(),
+                    self.now.to_string(),
+                );
+                self.cluster(number)
+                    .object
+                    .annotations_mut()
+                    .extend([request]);
+            }
             Event::TogglePause(number) => {
                 let spec = &mut self.cluster(number).object.spec;
                 spec.paused = !spec.paused;
@@ -183,6 +204,7 @@ impl World {
                 cluster.is_gone |= metadata.finalizers.is_none();
             }
         }
+        self.confirm_deletions();
         if !event.is_routine() {
             self.log(&format!("{event:?}"));
         }
@@ -276,17 +298,20 @@ impl World {
         }
     }
 
-    pub(super) fn push(&mut self, number: usize, quality: Quality) {
+    pub(super) fn push(&mut self, number: usize, part: Part, quality: Quality) {
         let head = self.cluster(number).head;
-        let minor = self.commits[head].minor;
-        let minor = minor + u32::from(quality == Quality::Upgrade);
-        let quality = quality.among(self.hosts.len());
-        // Every fifth commit, good or bad, also changes the critical setting.
-        let setting = self.commits[head].setting + usize::from(self.commits.len() % 5 == 4);
+        let (last, next) = (self.commits[head], self.commits.len());
         self.commits.push(Commit {
-            quality,
-            minor,
-            setting,
+            quality: quality.among(self.hosts.len()),
+            minor: last.minor + u32::from(quality == Quality::Upgrade),
+            // Every fifth commit, good or bad, also changes the critical setting.
+            setting: last.setting + usize::from(next % 5 == 4 && part != Part::Motd),
+            units: if part == Part::Motd { last.units } else { next },
+            kernel: if part == Part::Kernel {
+                next
+            } else {
+                last.kernel
+            },
         });
         self.cluster(number).head = self.commits.len() - 1;
     }

@@ -1,5 +1,6 @@
 //! Kubernetes and etcd as time passes: Leases, Node status, promotions and elections.
 
+use nico_api::labels::UNINITIALIZED;
 use nico_api::names::MachineName;
 use nico_cluster_plan::observed::claimant_uid;
 use nico_cluster_plan::role::Role;
@@ -8,7 +9,7 @@ use super::World;
 use crate::cluster::NodeObject;
 use crate::configuration::role_of;
 use crate::events::Distribution;
-use crate::host::{Data, Join};
+use crate::host::{Cause, Data, Join};
 
 /// Seconds between two renewals of a Node's Lease.
 const LEASE_INTERVAL: i64 = 10;
@@ -127,6 +128,13 @@ impl World {
 
     /// Advances the processes of a cluster to the current time.
     pub(super) fn tick(&mut self, number: usize) {
+        for host in self
+            .hosts
+            .values_mut()
+            .filter(|it| it.has_failed_late(self.now))
+        {
+            host.cause = Cause::Environment;
+        }
         self.track_availability(number);
         if !self.is_reachable(number) {
             return;
@@ -200,8 +208,11 @@ impl World {
             }
         }
         let cluster = &mut self.clusters[number];
+        let settings =
+            super::placement::at_registration(self.hosts[machine].system.as_ref().unwrap());
         let node = NodeObject {
-            has_pod: true,
+            has_pod: settings.taints.is_empty(),
+            settings: settings.into(),
             is_tainted: is_control_plane && cluster.shape.taints_control_planes,
             installation,
             machine_id,
@@ -228,7 +239,12 @@ impl World {
                     node.machine_id = host.machine_id;
                     node.boot_id = host.boots.to_string();
                     node.minor = Some(system.commit.minor);
-                    node.has_pod |= !node.unschedulable;
+                    node.has_pod |= !node.unschedulable
+                        && node
+                            .settings
+                            .taints
+                            .iter()
+                            .all(|it| it.key != UNINITIALIZED);
                 }
                 None => {
                     node.reports_ready &= now - node.renewed_at.max(reachable_since) < GRACE_PERIOD;

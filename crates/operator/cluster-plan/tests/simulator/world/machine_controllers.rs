@@ -2,6 +2,7 @@
 
 use kube::ResourceExt;
 use nico_api::NixosConfiguration;
+use nico_api::kubernetes_cluster::MaintenanceScope;
 use nico_api::labels::{FAILED_ROLLOUT, PAUSED, permit_expiry};
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::{RebootPolicy, StagedSystem};
@@ -14,6 +15,7 @@ use serde_json::json;
 
 use super::{World, at};
 use crate::cluster::Cluster;
+use crate::commits::canonical;
 use crate::configuration::{
     has_reason, has_turn, is_activated, is_stalled, machine_of, may_activate, report, role_of,
 };
@@ -37,6 +39,7 @@ impl World {
 
     /// Reconciles one NixosConfiguration.
     pub(super) fn apply(&mut self, number: usize, name: &str) -> Result<(), String> {
+        self.advance_trial(number, name)?;
         let Some(mut configuration) = self.clusters[number].configurations.get(name).cloned()
         else {
             return Ok(());
@@ -100,7 +103,7 @@ impl World {
             return Ok(None);
         }
         let (cluster, host) = (&self.clusters[number], &self.hosts[&machine]);
-        let spec = &configuration.spec;
+        let spec = &canonical(&configuration.spec);
         let Some(token) = cluster.token.delivered_by(spec) else {
             return Ok(Some((Reason::SecretNotFound, false)));
         };
@@ -134,15 +137,31 @@ impl World {
         if commit.quality == Quality::DoesNotEvaluate(host.number) {
             return Ok(Some((Reason::EvaluationFailed, true)));
         }
+        let system = System {
+            spec: spec.clone(),
+            commit,
+            cluster: number,
+            distribution: cluster.shape.distribution,
+            role: role_of(configuration),
+            token,
+        };
         if spec.hold {
             let status = configuration.status.get_or_insert_default();
             status.system_path = was_applied.then(String::new);
+            let is_renamed = status
+                .applied_commit
+                .iter()
+                .any(|it| *it != configuration.spec.reference);
             status.staged = Some(StagedSystem {
                 settings: Vec::from_iter(
                     host.system_of(number)
                         .and_then(|it| super::settings::change(it, commit)),
                 ),
-                commit: spec.reference.clone(),
+                commit: configuration.spec.reference.clone(),
+                unchanged: runs_it && is_renamed,
+                differences: self
+                    .is_harmless(&machine, &system)
+                    .then(|| vec!["/etc/motd".to_owned()]),
                 system_path: String::new(),
                 kubernetes_version: Some(format!("1.{}.0", commit.minor)),
                 ..StagedSystem::default()
@@ -157,14 +176,6 @@ impl World {
             configuration.status.get_or_insert_default().staged = None;
             return Ok(Some((Reason::Drifted, false)));
         }
-        let system = System {
-            spec: spec.clone(),
-            commit,
-            cluster: number,
-            distribution: cluster.shape.distribution,
-            role: role_of(configuration),
-            token,
-        };
         // Another join target restarts nothing, but changes the system, and so needs an activation too.
         let is_retargeted = host
             .system_of(number)
@@ -194,8 +205,11 @@ impl World {
         let status = configuration.status.get_or_insert_default();
         status.applied_commit = Some(configuration.spec.reference.clone());
         if !runs_it {
-            let has_new_kernel =
-                self.clusters[number].object.spec.rollout().reboot != RebootPolicy::Never;
+            let strategy = self.clusters[number].object.spec.rollout();
+            let has_new_kernel = strategy.reboot != RebootPolicy::Never
+                && strategy
+                    .schedule()
+                    .is_some_and(|it| it.scope == MaintenanceScope::Reboots);
             status.reboot_required =
                 has_new_kernel.then(|| configuration.spec.activation.is_none());
         }

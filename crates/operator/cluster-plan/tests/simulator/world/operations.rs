@@ -169,7 +169,7 @@ impl World {
         }
         let fails = std::mem::take(&mut self.fails_next_operation);
         let succeeds = match type_ {
-            OperationType::DefragmentEtcd => unreachable!("no simulated cluster asks for it"),
+            OperationType::DefragmentEtcd => !fails,
             OperationType::PowerOn | OperationType::PowerOff | OperationType::PowerCycle => {
                 unreachable!("they need no host")
             }
@@ -239,6 +239,13 @@ impl World {
             effect(self, Cause::Environment);
             return Ok(());
         };
+        self.add_to_timeline(&format!("{machine}: {:?}", operation.spec.type_));
+        // A user's own reboot asks for no drain, and a restart of Kubernetes stops no Pod.
+        if operation.spec.type_.is_power()
+            || operation.spec.type_ == OperationType::Reboot && !operation.labels().is_empty()
+        {
+            invariants::pods::of_disruption(machine, &decision, false)?;
+        }
         let was_serving = self.hosts[machine].works(now) && decision.working.contains(machine);
         self.disrupt(number, machine, Disruption::Restart, &decision, |world| {
             effect(world, Cause::Nico { was_serving });

@@ -9,10 +9,11 @@ use nico_cluster_plan::role::Role;
 use serde_json::json;
 
 use super::World;
+use crate::commits::Commit;
 use crate::configuration::machine_of;
 use crate::coverage::Situation;
 use crate::events::Distribution;
-use crate::host::{Commit, System};
+use crate::host::System;
 
 /// The change that staging finds on a host.
 pub(super) fn change(runs: &System, staged: Commit) -> Option<SettingChange> {
@@ -79,7 +80,7 @@ impl World {
             (true, _) => Err(format!(
                 "{machine} was rolled back across an irreversible change"
             )),
-            (_, false) => Err(format!(
+            (_, false) if self.clusters[new.cluster].has_responded() => Err(format!(
                 "{machine} changed a critical setting without an approval"
             )),
             _ => Ok(()),

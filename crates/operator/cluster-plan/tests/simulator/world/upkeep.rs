@@ -11,6 +11,7 @@ use nico_cluster_plan::plan::restart;
 use proptest::prelude::*;
 
 use super::{Waits, World, any_waits, at};
+use crate::commits::Part;
 use crate::coverage::Situation;
 use crate::events::{Component, Quality};
 
@@ -73,6 +74,7 @@ impl World {
             Upkeep::PushBrokenWorkload => {
                 self.push(
                     number,
+                    Part::Units,
                     Quality::Breaks {
                         component: Component::Workload,
                         machine: None,

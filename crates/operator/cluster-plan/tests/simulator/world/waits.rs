@@ -9,6 +9,7 @@ use proptest::prelude::*;
 use serde_json::json;
 
 use super::{World, at};
+use crate::commits::Part;
 use crate::events::{Component, Quality};
 
 /// The minute of each hour at which its window closes.
@@ -108,9 +109,9 @@ impl World {
             if (is_waiting || has_fix_failed) && self.has_broken_workload(number) {
                 if has_fix_failed
                     || matches!(self.commits[cluster.head].quality, Quality::Breaks { .. })
-                    || cluster.desired_commit() != format!("{:040x}", cluster.head)
+                    || cluster.desired_systems() != cluster.head
                 {
-                    self.push(number, Quality::Good);
+                    self.push(number, Part::Units, Quality::Good);
                 }
                 self.override_waits(number, 600, true);
                 self.log(&format!("a user skips the gate of c-{number}"));

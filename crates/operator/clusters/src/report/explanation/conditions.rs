@@ -206,6 +206,7 @@ fn notice(subject: &Subject<'_>, concern: &Concern, of_machines: &[Notice]) -> O
             | Reason::Restoring
             | Reason::SettingNotApproved
             | Reason::Staging
+            | Reason::TaintNotApproved
             | Reason::Updating
             | Reason::WaitingForConfigurations
             | Reason::WaitingForControlPlane

@@ -2,6 +2,7 @@
 
 use nico_api::explanation::{Level, Notice};
 use nico_api::kubernetes_cluster::Phase;
+use nico_api::node_change::FailedStep;
 use nico_api::reason::ConfigurationReason;
 
 use super::grouping::{Group, group};
@@ -14,7 +15,10 @@ use crate::report::text::short;
 /// The changes that have failed.
 pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
     let failures = subject.lanes.iter().flat_map(|lane| {
-        let failures = lane.failures.iter();
+        let failures = lane
+            .failures
+            .iter()
+            .filter(|it| it.step != Some(FailedStep::Revert));
         failures.map(move |it| (lane, Cause::of(&it.message), it))
     });
     let is_same = |one: &&Failure, other: &&Failure| {
@@ -35,6 +39,7 @@ fn of_change(subject: &Subject<'_>, mut group: Group<'_, &Failure>) -> Notice {
     let snapshot = subject.snapshot;
     let log = (first.configuration).and_then(|it| snapshot.log(it, &failure.message));
     let log = log.map(|it| group.cause.quote(it, failure.stage <= Stage::Build));
+    let is_late = failure.step == Some(FailedStep::Watch);
     let verb = match (failure.stage, ConfigurationReason::parse(&failure.reason)) {
         _ if first.machine.state == MachineState::Leaving => "failed to reset",
         (_, Some(ConfigurationReason::EvaluationFailed)) => "failed to evaluate for",
@@ -44,6 +49,7 @@ fn of_change(subject: &Subject<'_>, mut group: Group<'_, &Failure>) -> Notice {
         (Stage::Copy, _) => "cannot be installed on",
         (Stage::Drain, _) => "has stopped at the drain of",
         (Stage::Activate, _) => "failed to activate on",
+        (Stage::Verify, _) if is_late => "failed after the health check on",
         (Stage::Verify, _) => "failed the health check on",
     };
     let is_back = |(lane, _): &(&Lane<'_>, _)| {
@@ -64,6 +70,9 @@ fn of_change(subject: &Subject<'_>, mut group: Group<'_, &Failure>) -> Notice {
         _ if !has_stopped => {
             "NICO retries by itself. If the cause is in the flake, push a fix.".to_owned()
         }
+        _ if failure.is_interrupted && is_late => format!(
+            "If its rollback heals the node, NICO takes the commit back everywhere. Otherwise repair the node, and retry with {retry}."
+        ),
         _ if failure.is_interrupted => {
             format!(
                 "Once the host is back, retry with {retry}. If it goes down again, the commit may be the cause."
@@ -79,7 +88,7 @@ fn of_change(subject: &Subject<'_>, mut group: Group<'_, &Failure>) -> Notice {
         }
         _ => format!("Push a fix, or retry with {retry} if the cause was temporary."),
     };
-    let commit = short(&failure.commit);
+    let commit = short(subject.report.origin_of(&failure.commit));
     Notice {
         level: if has_stopped {
             Level::Error
@@ -88,6 +97,10 @@ fn of_change(subject: &Subject<'_>, mut group: Group<'_, &Failure>) -> Notice {
         },
         reason: failure.reason.clone(),
         what: match failure.is_interrupted {
+            true if is_late => format!(
+                "{} went down after the update to {commit}",
+                listed(&machines)
+            ),
             true => format!(
                 "{} went down during the update to {commit}",
                 listed(&machines)

@@ -1,5 +1,7 @@
 //! The notices about changes that NICO does not make, because they could lose data.
 
+use std::collections::BTreeSet;
+
 use nico_api::explanation::{Level, Notice};
 use nico_api::reason::ClusterReason as Reason;
 use nico_api::settings::SettingChange;
@@ -33,6 +35,7 @@ pub(super) fn notices(subject: &Subject<'_>) -> impl Iterator<Item = Notice> {
         .into_iter()
         .chain(removals(subject))
         .chain(settings(subject))
+        .chain(taints(subject))
 }
 
 fn settings(subject: &Subject<'_>) -> Option<Notice> {
@@ -44,7 +47,7 @@ fn settings(subject: &Subject<'_>) -> Option<Notice> {
         .critical_settings
         .as_ref()?
         .changes;
-    let commit = subject.report.target()?;
+    let commit = subject.report.origin_of(subject.report.target()?);
     let explain = |it: &SettingChange| format!("{}. {}", it.summary, it.warnings().join(" "));
     Some(Notice {
         level: Level::Warning,
@@ -60,6 +63,31 @@ fn settings(subject: &Subject<'_>) -> Option<Notice> {
             subject.cluster.command("approve")
         ),
         since: Some(concern.since.clone()),
+        ..Notice::default()
+    })
+}
+
+fn taints(subject: &Subject<'_>) -> Option<Notice> {
+    let pending = &subject.cluster.status.as_ref()?.pending_taints;
+    let (machines, taints): (BTreeSet<_>, BTreeSet<_>) =
+        pending.iter().filter_map(|it| it.split_once('/')).unzip();
+    let machines = Vec::from_iter(machines.into_iter().map(str::to_owned));
+    (!pending.is_empty()).then(|| Notice {
+        level: Level::Warning,
+        reason: Reason::TaintNotApproved.to_string(),
+        what: format!(
+            "a NoExecute taint for {} waits for approval",
+            listed(&machines)
+        ),
+        cause: format!(
+            "most Nodes would evict every Pod that does not tolerate {}",
+            Vec::from_iter(taints).join(", ")
+        ),
+        next_step: format!(
+            "Revert the change, or confirm it with {}.",
+            subject.cluster.command("approve")
+        ),
+        machines,
         ..Notice::default()
     })
 }

@@ -63,6 +63,15 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
     notices.extend(super::remediation::notices(subject));
     notices.extend(waits::notices(subject));
     notices.sort_by_key(|it| (Harm::of(it), Reverse(it.level)));
+    for commit in notices.iter_mut().filter_map(|it| it.commit.as_mut()) {
+        *commit = subject.report.origin_of(commit).to_owned();
+    }
+    if let Some(first) = notices
+        .first_mut()
+        .filter(|it| Harm::of(it) <= Harm::HostDown)
+    {
+        super::suspicion::add(subject, first);
+    }
     // A restore has not ended until etcd has all its members.
     if let Some(missing) = etcd::missing_members(subject) {
         notices.retain(|it| {

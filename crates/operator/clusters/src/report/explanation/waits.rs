@@ -34,7 +34,8 @@ fn of_taint(subject: &Subject<'_>) -> Option<Notice> {
         .report
         .blockers
         .iter()
-        .find(|it| it.change == Change::Taint && !explains(it))?;
+        .find(|it| it.change == Change::Taint && !explains(it))
+        .filter(|it| it.reason != BlockerReason::TaintNotApproved.as_str())?;
     let machine = blocker.machine.clone()?;
     let is_stuck = blocker.reason == BlockerReason::DrainBlocked.as_str();
     Some(Notice {
@@ -47,7 +48,7 @@ fn of_taint(subject: &Subject<'_>) -> Option<Notice> {
         what: format!("the NoExecute taint of {machine} is waiting"),
         cause: blocker.cause().to_owned(),
         machines: vec![machine],
-        next_step: "Let the Node be drained, or remove the taint from its Machine.".to_owned(),
+        next_step: "Let the Pods move, or remove the taint from its Machine.".to_owned(),
         ..Notice::default()
     })
 }

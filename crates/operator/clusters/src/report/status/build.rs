@@ -61,6 +61,7 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster, now: Timestamp) 
         silent: machine_state::is_unreachable(&status),
         since: ready.map(|ready| ready.last_transition_time.clone()),
         revision: status.revision.clone(),
+        source: status.source.as_deref().cloned(),
         desired_commit: status.history.first().map(|it| it.commit.clone()),
         rollout: status.rollout.clone().filter(|_| is_rolling_out(&status)),
         rollback: status.rollback.clone(),

@@ -41,7 +41,21 @@ impl Deployments {
     pub(super) fn commit_of(&self, machine: &str) -> Option<String> {
         let mut configurations = self.configurations.iter();
         let configuration = configurations.find(|it| it.spec.machine_ref.name == machine)?;
-        configuration.status.as_ref()?.applied_commit.clone()
+        Some(
+            self.latest(configuration.status.as_ref()?.applied_commit.as_ref()?)
+                .to_owned(),
+        )
+    }
+
+    /// Returns the latest commit with the same systems.
+    fn latest<'a>(&'a self, commit: &'a str) -> &'a str {
+        let mut sources = self
+            .clusters
+            .iter()
+            .filter_map(|it| it.status.as_ref()?.source.as_ref());
+        sources
+            .find(|it| it.commit == commit)
+            .map_or(commit, |it| &it.latest_commit)
     }
 
     /// Returns the state of the rollouts. A failure counts only if it concerns the commit `head`.
@@ -59,7 +73,10 @@ impl Deployments {
                 ClusterReason::parse(&rolling.reason),
                 Some(ClusterReason::NodeFailed | ClusterReason::VersionChangeRefused)
             );
-            let target = status.rollout.as_ref().map(|it| it.target_commit.as_str());
+            let target = status
+                .rollout
+                .as_ref()
+                .map(|it| self.latest(&it.target_commit));
             if rolling.status == "True" {
                 return Rollout::Running(format!("{name}: {}", rolling.message));
             } else if cluster.is_paused() {

@@ -198,12 +198,12 @@ impl Cluster<'_> {
 
     pub(in super::super) fn confirm_rollback(&self, proposal: &Result<Proposal, Error>) -> View {
         let line = |label: &str, entry: &HistoryEntry| {
-            html! { div { dt { (label) } dd { (hash(&entry.commit)) " " @if let Some(commit) = self.commit(&entry.commit) { (Text(&commit.subject)) } } } }
+            html! { div { dt { (label) } dd { (hash(entry.name())) " " @if let Some(commit) = self.commit(entry.name()) { (Text(&commit.subject)) } } } }
         };
         let describe = |proposal: &Proposal| {
             html! {
                 dl.list { (line("From", &proposal.current)) (line("To", &proposal.target)) }
-                p { "The cluster is rolled back node by node, and stays there until a newer commit arrives. Git, manifests and data are not changed." }
+                p { "The cluster is rolled back node by node, and stays there until a newer commit changes a system. Git, manifests and data are not changed." }
                 @if proposal.target.result != HistoryResult::Succeeded { p { b { "This commit has never run on every node." } } }
                 @if self.object.is_paused() { p { "The cluster is paused, so the rollback waits until you resume it." } }
                 (hidden("to", self.reports.draft.field("to")))
@@ -227,7 +227,7 @@ fn describe_commit(commit: &Commit) -> Markup {
         p { "The server pushes this commit to " code { (Text(&spec.reference)) } ":" }
         div.card { (diff::render(&commit.diff)) }
         @for cluster in &commit.rolled_back {
-            p { b { "This ends the rollback of " (Text(cluster)) ", so " (hash(commit.new.parent().as_str())) " is rolled out again." } }
+            p { b { "If this commit changes a system, it ends the rollback of " (Text(cluster)) ", and " (hash(commit.new.parent().as_str())) " is rolled out again." } }
         }
     }
 }

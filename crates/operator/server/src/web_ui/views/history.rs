@@ -14,14 +14,15 @@ impl Cluster<'_> {
         let (entries, is_admin) = (self.entries(), self.reports.session.is_admin());
         let rows = html! {
             @for (index, entry) in entries.iter().enumerate() {
-                @let commit = self.commit(&entry.commit);
+                @let commit = self.commit(entry.name());
                 @let [started, duration] = history::times(entry, self.reports.now);
                 tr {
                     td.wide {
-                        p { (hash(&entry.commit)) " " @if let Some(commit) = commit { b { (Text(&commit.subject)) } } }
+                        p { (hash(entry.name())) " " @if let Some(commit) = commit { b { (Text(&commit.subject)) } } }
                         small {
                             @if let Some(commit) = commit { (Text(&commit.author)) " " }
                             @if let Some(commit) = &entry.rollback_of { "· rollback of " (Text(short(commit))) }
+                            @if entry.introduced_by.is_some() { " · same systems up to " (Text(short(&entry.commit))) }
                         }
                     }
                     td { (state(history::tone(entry.result), &format!("{:?}", entry.result))) }
@@ -30,10 +31,10 @@ impl Cluster<'_> {
                     td { (Text(entry.kubernetes_version.as_deref().unwrap_or("-"))) }
                     td.links {
                         @if let Some(previous) = entries.get(index + 1).filter(|_| is_admin) {
-                            a href={ (self.path()) "/diff?from=" (encode(&previous.commit)) "&to=" (encode(&entry.commit)) } { "Diff" }
+                            a href={ (self.path()) "/diff?from=" (encode(previous.name())) "&to=" (encode(entry.name())) } { "Diff" }
                         }
-                        @if is_admin && entry.result == HistoryResult::Succeeded && Some(&*entry.commit) != self.target() {
-                            a href={ (self.path()) "/rollback?to=" (encode(&entry.commit)) } { "Roll back" }
+                        @if is_admin && entry.result == HistoryResult::Succeeded && entry.name() != entries[0].name() {
+                            a href={ (self.path()) "/rollback?to=" (encode(entry.name())) } { "Roll back" }
                         }
                     }
                 }
@@ -62,11 +63,11 @@ impl Cluster<'_> {
         let select = |field: &str, label: &str, default: usize| {
             let chosen = entries
                 .iter()
-                .position(|it| it.commit == self.reports.draft.field(field));
+                .position(|it| it.name() == self.reports.draft.field(field));
             html! {
                 select name=(field) aria-label=(label) {
                     @for (index, entry) in entries.iter().enumerate() {
-                        option value=(Text(&entry.commit)) selected[index == chosen.unwrap_or(default)] { (Text(short(&entry.commit))) }
+                        option value=(Text(entry.name())) selected[index == chosen.unwrap_or(default)] { (Text(short(entry.name()))) }
                     }
                 }
             }

@@ -97,6 +97,7 @@ pub(super) fn is_reported(notice: &Notice) -> bool {
         Reason::GateClosed,
         Reason::RemovalNotApproved,
         Reason::SettingNotApproved,
+        Reason::TaintNotApproved,
         Reason::InvalidSpec,
         Reason::CertificatesExpiring,
     ];

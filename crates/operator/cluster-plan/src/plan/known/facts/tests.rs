@@ -4,10 +4,10 @@ use nico_distribution::{ApiServer, LocalEtcd, Service};
 
 use super::Repair::{ApiServerWorks, Reinstalled, WaitsToJoin};
 use super::*;
-use crate::plan::done::rollout::tests::{member, reinstalled};
 use crate::plan::known::etcd::{Membership, Peer};
 use crate::plan::known::evidence::Evidence;
 use crate::plan::known::readiness::NodeState;
+use crate::plan::steps::rollout::tests::{member, reinstalled};
 
 fn facts(line: &str, circumstances: &str) -> Facts {
     let (mut machine, mut host, mut etcd) = (member(line), Evidence::default(), None);

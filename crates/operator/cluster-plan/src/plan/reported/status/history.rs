@@ -18,7 +18,8 @@ impl Report<'_> {
     pub(super) fn history(&self, is_deployed: bool) -> Vec<HistoryEntry> {
         let last = last_status(self.observed);
         let mut history = last.history;
-        let Some(desired_state) = &self.assessment.desired_state else {
+        let (Some(_), Some(source)) = (&self.assessment.desired_state, &self.assessment.source)
+        else {
             return history;
         };
         // The cluster is older than its history.
@@ -30,13 +31,23 @@ impl Report<'_> {
                 ..HistoryEntry::default()
             });
         }
-        let (commit, now) = (desired_state.revision().commit, Some(Time(self.now)));
-        let rollback = rollback::active(self.observed);
+        let (rollback, now) = (rollback::active(self.observed), Some(Time(self.now)));
+        let (commit, name) = match &rollback {
+            Some(pin) => (
+                &pin.commit,
+                history
+                    .iter()
+                    .find(|it| it.commit == pin.commit)
+                    .map_or(&pin.commit, HistoryEntry::name),
+            ),
+            None => (&source.latest_commit, &source.introduced_by),
+        };
+        let (commit, name) = (commit.clone(), name.clone());
         let is_desired = |entry: &HistoryEntry| {
-            entry.commit == commit && entry.rollback_of.is_some() == rollback.is_some()
+            *entry.name() == name && entry.rollback_of.is_some() == rollback.is_some()
         };
         if !history.first().is_some_and(is_desired) {
-            let previous = history.first().map(|entry| entry.commit.clone());
+            let previous = history.first().map(|entry| entry.name().clone());
             if let Some(entry) = history.first_mut()
                 && entry.result == HistoryResult::InProgress
             {
@@ -44,7 +55,6 @@ impl Report<'_> {
                 entry.finished_at.clone_from(&now);
             }
             let entry = HistoryEntry {
-                commit,
                 started_at: now.clone(),
                 rollback_of: rollback.map(|it| previous.unwrap_or(it.instead_of)),
                 ..HistoryEntry::default()
@@ -58,6 +68,8 @@ impl Report<'_> {
             (false, false) => HistoryResult::InProgress,
         };
         let entry = &mut history[0];
+        entry.introduced_by = (name != commit).then_some(name);
+        entry.commit = commit;
         // Later drift, outages and new members do not change the fact that every node ran the commit.
         if entry.result != result && entry.result != HistoryResult::Succeeded {
             let is_finished = result != HistoryResult::InProgress;

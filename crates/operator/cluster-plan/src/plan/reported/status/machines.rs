@@ -9,9 +9,9 @@ use super::{ConditionState, Report, count};
 use crate::observed::Workload;
 use crate::plan::desired::installation::Installation;
 use crate::plan::desired::selection::{Kept, PlaneSelection};
-use crate::plan::done::actions;
 use crate::plan::known::facts::Truth;
 use crate::plan::known::readiness::{ConfigurationState, MachineState, NodeState};
+use crate::plan::steps::actions;
 use crate::role::Role;
 
 impl Report<'_> {

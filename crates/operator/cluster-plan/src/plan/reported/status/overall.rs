@@ -12,11 +12,11 @@ use crate::observed::{OwnedSecret, Source};
 use crate::plan::desired::configuration::JOIN_TOKEN;
 use crate::plan::desired::selection::PlaneSelection;
 use crate::plan::desired::takeover;
-use crate::plan::done::rollout::State;
 use crate::plan::known::etcd::Membership;
 use crate::plan::known::history::last_status;
 use crate::plan::known::listing::list;
 use crate::plan::known::readiness::{ConfigurationState, MachineState};
+use crate::plan::steps::rollout::State;
 use crate::role::Role;
 
 impl Report<'_> {
@@ -74,6 +74,13 @@ impl Report<'_> {
         let has_started = self.observed.has_started();
         if has_started && self.is_changing() && !self.may_change_nothing() {
             return ConditionState::new(false, rolling_out.reason, &*rolling_out.message);
+        }
+        if !self.assessment.pending_taints.is_empty() {
+            let message = format!(
+                "NoExecute taints would empty most Nodes, and wait for {}",
+                self.observed.cluster.command("approve")
+            );
+            return ConditionState::new(false, Reason::TaintNotApproved, message);
         }
         let before_start = [selected, source].into_iter().filter(|_| !has_started);
         let mut failing: Vec<&ConditionState> = before_start

@@ -8,11 +8,11 @@ use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason as Reason;
 
 use super::{ConditionState, Report, count};
-use crate::plan::done::rollout::{RETRY_HINT, RolloutPlan, State};
 use crate::plan::known::drift;
 use crate::plan::known::history::{last_status, rollout_so_far};
 use crate::plan::known::readiness::MachineState;
 use crate::plan::permitted::order::Order;
+use crate::plan::steps::rollout::{RETRY_HINT, RolloutPlan, State};
 
 impl Report<'_> {
     pub(super) fn rolling_out(&self) -> ConditionState {

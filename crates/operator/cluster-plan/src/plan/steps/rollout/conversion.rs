@@ -1,0 +1,490 @@
+//! Converts each step of a rollout into an action, or into the blocker that says why it has none.
+//!
+//! Only the steps that begin a change need the desired configuration. All others start from the stored one.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
+use nico_api::kubernetes_cluster::Change;
+use nico_api::machine_operation::OperationType;
+use nico_api::names::MachineName;
+use nico_api::node_change::health_check::{Effect, HealthCheck};
+use nico_api::node_change::{Durations, Failure, NodeChange};
+use nico_api::remediation::{Record, Step};
+use nico_api::{NixosConfiguration, NixosConfigurationSpec, labels};
+
+use super::{Move, Repair, RolloutPlan};
+use crate::action::Action;
+use crate::plan::desired::configuration::{is_same_revision, with_metadata, without_user_fields};
+use crate::plan::known::inventory::{Inventory, MachineView};
+use crate::plan::known::place::role_of;
+use crate::plan::known::progress::has_run;
+use crate::plan::known::token;
+use crate::plan::permitted::blocker::{Blocked, Blocker};
+use crate::plan::permitted::disruption::Permit;
+use crate::plan::steps::requests::{join, member_removal, repair, restart};
+use crate::role::Role;
+
+/// Returns the actions of the steps. A step without one is replaced by its blocker.
+pub(crate) fn convert(
+    inventory: &Inventory<'_>,
+    desired: &BTreeMap<MachineName, NixosConfiguration>,
+    rollout: &mut RolloutPlan,
+    now: Timestamp,
+) -> Vec<Action> {
+    let mut actions = vec![];
+    rollout.moves.retain(|(machine, step)| {
+        let conversion = Conversion {
+            inventory,
+            machine,
+            view: inventory.get(machine),
+            desired: desired.get(machine),
+            step,
+            now,
+        };
+        match conversion.action() {
+            Ok(action) => {
+                actions.push(action);
+                true
+            }
+            Err(blocker) => {
+                let blocked = Blocked {
+                    machine: Some(machine.clone()),
+                    change: change_of(step),
+                    blocker,
+                };
+                if !rollout.blocked.contains(&blocked) {
+                    rollout.blocked.push(blocked);
+                }
+                false
+            }
+        }
+    });
+    actions
+}
+
+fn change_of(step: &Move) -> Change {
+    match step {
+        Move::Create(_) | Move::StageJoin | Move::Join(_) | Move::ReplaceFirstRevision(_) => {
+            Change::Join
+        }
+        Move::Remove(_) | Move::DeleteNode(..) | Move::Release => Change::Remove,
+        _ => Change::Update,
+    }
+}
+
+/// One step, with what is known about its machine.
+struct Conversion<'a> {
+    inventory: &'a Inventory<'a>,
+    machine: &'a MachineName,
+    view: &'a MachineView<'a>,
+    desired: Option<&'a NixosConfiguration>,
+    step: &'a Move,
+    now: Timestamp,
+}
+
+impl Conversion<'_> {
+    fn action(&self) -> Result<Action, Blocker> {
+        let (inventory, machine) = (self.inventory, self.machine.clone());
+        let empty = NodeChange::default;
+        // The machine may have tried to join since the snapshot was taken, so it is marked as being changed.
+        let begun = || NodeChange {
+            changing_since: Some(self.now),
+            ..empty()
+        };
+        Ok(match self.step {
+            Move::Create(_) => {
+                Action::CreateConfiguration(self.write(self.desired(false)?, empty())?)
+            }
+            Move::Readopt => {
+                let mut configuration = self.write(self.desired(true)?, empty())?;
+                configuration.spec.full_install = false;
+                mark_as_restored(&mut configuration);
+                Action::CreateConfiguration(configuration)
+            }
+            Move::StageJoin => match self.view.configuration {
+                None => Action::CreateConfiguration(self.write(self.desired(true)?, empty())?),
+                Some(_) => Action::StageConfiguration(self.write(self.desired(true)?, begun())?),
+            },
+            Move::Join(_) => {
+                Action::UpdateConfiguration(self.write(self.desired(false)?, empty())?)
+            }
+            Move::ReplaceFirstRevision(_) => {
+                Action::UpdateConfiguration(self.write(self.desired(false)?, begun())?)
+            }
+            // The desired spec may have another join target, which has to pass the disruption check.
+            Move::Unstage => Action::UpdateConfiguration(self.write(self.previous()?, empty())?),
+            Move::UpdateJoinTarget(_) => {
+                Action::UpdateJoinTarget(self.write(self.desired(false)?, self.record()?)?)
+            }
+            Move::Record => Action::UpdateConfiguration(self.write(
+                NixosConfigurationSpec {
+                    hold: false,
+                    ..self.current()?
+                },
+                NodeChange {
+                    health_check: self.watch(self.record()?.health_check),
+                    ..empty()
+                },
+            )?),
+            Move::Stage => {
+                let record = NodeChange {
+                    failure: None,
+                    ..record_before_change(self.view.configuration, self.record()?)
+                };
+                Action::StageConfiguration(self.write(self.desired(true)?, record)?)
+            }
+            Move::Activate(check, _) => {
+                let mut record = NodeChange {
+                    changing_since: Some(self.now),
+                    health_check: check.clone(),
+                    ..self.record()?
+                };
+                // Only a drained node is in the middle of its change. Any other may need a new join target.
+                let is_drained = self.view.node.is_some_and(|it| it.drain.is_some());
+                let spec = match self.desired(false) {
+                    Err(_) if is_drained => NixosConfigurationSpec {
+                        hold: false,
+                        ..self.current()?
+                    },
+                    desired => desired?,
+                };
+                let copy_in = |spec| token::copy_in(inventory.observed, spec);
+                let accepted = token::accepted_copy(inventory.observed);
+                if accepted.is_some()
+                    && copy_in(&spec) == accepted
+                    && record.previous.as_deref().and_then(copy_in) != accepted
+                {
+                    record.health_check.effects.insert(Effect::KeepsToken);
+                }
+                Action::UpdateConfiguration(self.write(spec, record)?)
+            }
+            Move::Renew(_) => Action::RenewPermit(self.write(self.current()?, self.record()?)?),
+            Move::RecordHealth(check) => {
+                let record = NodeChange {
+                    health_check: check.clone(),
+                    ..self.record()?
+                };
+                Action::RecordHealth(self.write(self.current()?, record)?)
+            }
+            Move::Complete => {
+                let NodeChange {
+                    previous,
+                    failure,
+                    health_check,
+                    ..
+                } = self.record()?;
+                // A node that was compared may still be blamed.
+                let is_reversible = !health_check.effects.contains(&Effect::Irreversible);
+                let previous = previous.filter(|_| {
+                    health_check.before.is_some() && failure.is_none() && is_reversible
+                });
+                Action::CompleteUpdate(self.write(
+                    self.current()?,
+                    NodeChange {
+                        health_check: if failure.is_none() {
+                            self.watch(health_check)
+                        } else {
+                            HealthCheck::default()
+                        },
+                        previous,
+                        failure,
+                        ..empty()
+                    },
+                )?)
+            }
+            Move::ForgetPrevious => {
+                Action::ForgetPreviousSpec(self.write(self.current()?, empty())?)
+            }
+            Move::RollBack(failure, _) => self.roll_back(failure)?,
+            Move::RecordFailure(failure) => {
+                let record = NodeChange {
+                    failure: Some(failure.clone()),
+                    ..self.record()?
+                };
+                Action::RecordFailure {
+                    configuration: self.write(self.current()?, record)?,
+                    failure: failure.clone(),
+                }
+            }
+            Move::RemoveEtcdMember { id, name, permit } => Action::RemoveEtcdMember {
+                operation: Box::new(member_removal(inventory.observed, &machine, *id, *permit)),
+                member: name.clone(),
+            },
+            Move::RequestJoin { through, attempt } => Action::RequestJoin {
+                operation: Box::new(join(inventory, &machine, through, *attempt)),
+                machine,
+                through: through.clone(),
+            },
+            Move::Restart(need, check, permit) => Action::RequestRestart {
+                operation: Box::new(restart(inventory, &machine, (need, check), *permit)),
+                machine,
+            },
+            Move::Approve(operation, permit) => Action::ApproveOperation {
+                machine,
+                name: operation.name.clone(),
+                uid: operation.uid.clone(),
+                expires: permit.expires(),
+            },
+            Move::DeleteNode(cause, permit) => {
+                let node = self.view.node.ok_or(Blocker::Missing("Node"))?;
+                Action::DeleteNode {
+                    machine,
+                    node: node.name.clone(),
+                    uid: node.uid.clone(),
+                    cause: *cause,
+                    expires: permit.expires(),
+                }
+            }
+            Move::Release => {
+                let object = self.view.machine.ok_or(Blocker::Missing("Machine"))?;
+                let version = object.resource_version().unwrap_or_default();
+                Action::Release { machine, version }
+            }
+            Move::Remove(_) => Action::DeleteConfiguration {
+                machine,
+                name: self.existing()?.name_any(),
+                uid: self.existing()?.uid().unwrap_or_default(),
+            },
+            Move::KeepTrial(boot_id) | Move::FallBack(boot_id, _) => Action::EndTrial {
+                machine,
+                name: self.existing()?.name_any(),
+                boot_id: boot_id.clone(),
+                has_passed: matches!(self.step, Move::KeepTrial(_)),
+            },
+            Move::Taint(edit, _) => Action::EditNode {
+                machine,
+                node: self.view.node.ok_or(Blocker::Missing("Node"))?.name.clone(),
+                edit: edit.clone(),
+            },
+            Move::Repair(what, occasion) => {
+                let (target, kind) = match what {
+                    Repair::Disrupt(type_, permit) => (&machine, (*type_, Some(*permit))),
+                    Repair::PowerOn(target) => (target, (OperationType::PowerOn, None)),
+                };
+                Action::RequestRepair {
+                    operation: Box::new(repair(inventory.observed, target, kind, *occasion)),
+                    machine,
+                }
+            }
+            Move::RecordRemediation(record) => Action::RecordRemediation {
+                machine,
+                abandoned: self
+                    .view
+                    .configuration
+                    .filter(|_| record.step() == Some(Step::Replace))
+                    .map(ResourceExt::name_any),
+                record: Record {
+                    cluster: inventory.observed.name(),
+                    ..record.clone()
+                },
+            },
+            Move::Act(action) => action.clone(),
+        })
+    }
+
+    fn roll_back(&self, failure: &Failure) -> Result<Action, Blocker> {
+        let (mut previous, current, record) = (self.previous()?, self.current()?, self.record()?);
+        // The token belongs to the cluster's data, which is not rolled back.
+        let observed = self.inventory.observed;
+        let kept = token::copy_in(observed, &current).filter(|_| record.has(Effect::KeepsToken));
+        if let Some(copy) = token::accepted_copy(observed).or(kept) {
+            token::replace(observed, &mut previous, copy);
+        }
+        // The repair of drift activates the same revision again, so there is nothing to return to.
+        if is_same_revision(&previous, &current) && !current.hold {
+            let step = &Move::RecordFailure(failure.clone());
+            return Conversion { step, ..*self }.action();
+        }
+        let record = NodeChange {
+            failure: Some(failure.clone()),
+            changing_since: record.changing_since.or(Some(self.now)),
+            health_check: HealthCheck {
+                before: record.health_check.before.clone(),
+                watch: record.health_check.watch.clone(),
+                ..HealthCheck::default()
+            },
+            ..record
+        };
+        Ok(Action::RollBackConfiguration {
+            configuration: self.write(previous, record)?,
+            failure: failure.clone(),
+        })
+    }
+
+    /// The part of a health check that stays until the rollout ends.
+    fn watch(&self, mut check: HealthCheck) -> HealthCheck {
+        let Some(mut watch) = check.watch else {
+            return HealthCheck::default();
+        };
+        watch.boot_id = self.view.node.and_then(|it| it.boot_id.clone());
+        check.effects.retain(|it| *it == Effect::KeepsToken);
+        HealthCheck {
+            watch: Some(watch),
+            effects: check.effects,
+            ..HealthCheck::default()
+        }
+    }
+
+    fn existing(&self) -> Result<&NixosConfiguration, Blocker> {
+        self.view
+            .configuration
+            .ok_or(Blocker::Missing("NixosConfiguration"))
+    }
+
+    fn record(&self) -> Result<NodeChange, Blocker> {
+        let record = self
+            .view
+            .configuration
+            .map(NodeChange::of)
+            .unwrap_or_default();
+        match record.unreadable {
+            Some(error) => Err(Blocker::of_configuration(self.machine, error)),
+            None => Ok(record),
+        }
+    }
+
+    fn desired(&self, hold: bool) -> Result<NixosConfigurationSpec, Blocker> {
+        let spec = self.desired.ok_or(Blocker::SourceUnresolved)?.spec.clone();
+        Ok(NixosConfigurationSpec { hold, ..spec })
+    }
+
+    fn current(&self) -> Result<NixosConfigurationSpec, Blocker> {
+        Ok(without_user_fields(&self.existing()?.spec))
+    }
+
+    fn previous(&self) -> Result<NixosConfigurationSpec, Blocker> {
+        self.record()?
+            .previous()
+            .ok_or(Blocker::Missing("previous spec"))
+    }
+
+    /// The configuration with a spec and a record. The step decides the permit and what goes with it.
+    fn write(
+        &self,
+        spec: NixosConfigurationSpec,
+        mut record: NodeChange,
+    ) -> Result<Box<NixosConfiguration>, Blocker> {
+        let (cluster, existing) = (&self.inventory.observed.cluster, self.view.configuration);
+        let stored = self.record()?;
+        record.permit = match *self.step {
+            Move::Create(it)
+            | Move::Join(it)
+            | Move::ReplaceFirstRevision(it)
+            | Move::Activate(_, it)
+            | Move::UpdateJoinTarget(it)
+            | Move::Renew(it) => Some(it.expires()),
+            Move::RollBack(_, it) => it.map(Permit::expires),
+            _ => None,
+        };
+        // A rollback gets no limit, because stopping it would return the host to the failed system.
+        let is_limited = record.changing_since.is_some()
+            && record.failure.is_none()
+            && record.permit.is_some()
+            && existing.is_some_and(has_run);
+        record.activation_timeout =
+            is_limited.then(|| cluster.spec.rollout().node_ready_timeout.into());
+        // Marks a change that gets no drain or health check. The configuration controller refuses it on a drifted host.
+        let next = existing.and_then(|it| it.metadata.generation).unwrap_or(0) + 1;
+        record.nondisruptive_generation = match self.step {
+            Move::Unstage | Move::Record => Some(next),
+            Move::UpdateJoinTarget(_) => record.changing_since.is_none().then_some(next),
+            Move::Activate(check, _) => check.has_passed().then_some(next),
+            Move::Renew(_) => stored.nondisruptive_generation,
+            _ => None,
+        };
+        record.durations = durations_after(self.view, self.step, self.now);
+        let role = self.desired.or(existing).map_or(Role::Worker, role_of);
+        let mut configuration = with_metadata(cluster, role, spec);
+        record.write_to(&mut configuration);
+        if existing.is_some_and(|it| it.annotations().contains_key(labels::RESTORED)) {
+            mark_as_restored(&mut configuration);
+        }
+        Ok(Box::new(configuration))
+    }
+}
+
+fn durations_after(machine: &MachineView<'_>, step: &Move, now: Timestamp) -> Durations {
+    let stored = machine
+        .configuration
+        .map(NodeChange::without_previous)
+        .unwrap_or_default()
+        .durations;
+    let since = |start: Option<Timestamp>| Some(now.duration_since(start?).as_secs().max(0));
+    match step {
+        Move::Stage => Durations::default(),
+        Move::Activate(..) => Durations {
+            drain: since(machine.node.and_then(|it| Some(it.drain.as_ref()?.since))),
+            verify: None,
+        },
+        Move::Complete => {
+            let status = machine.configuration.and_then(|it| it.status.as_ref());
+            let attempt = status.and_then(|it| it.last_attempt.as_ref());
+            let verify = since(attempt.and_then(|it| Some(it.finished_at.as_ref()?.0)));
+            Durations { verify, ..stored }
+        }
+        _ => stored,
+    }
+}
+
+fn mark_as_restored(configuration: &mut NixosConfiguration) {
+    configuration
+        .annotations_mut()
+        .insert(labels::RESTORED.to_owned(), "true".to_owned());
+}
+
+/// The record for a configuration whose spec is about to change: the spec that the machine
+/// last ran and, if a change is in progress, the start time of that change.
+fn record_before_change(existing: Option<&NixosConfiguration>, record: NodeChange) -> NodeChange {
+    let Some(existing) = existing else {
+        return NodeChange::default();
+    };
+    // A spec with `hold` was never activated, so the machine does not run it.
+    if existing.spec.hold || (record.changing_since.is_some() && record.previous.is_some()) {
+        return record;
+    }
+    record.with_previous(&without_user_fields(&existing.spec))
+}
+
+#[cfg(test)]
+mod tests {
+    use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+
+    use super::*;
+    use crate::fixtures::{World, at, name};
+
+    #[test]
+    fn the_durations_of_an_update_stay_until_the_next_one_is_staged() {
+        let mut world = World::of_one_control_plane().applied();
+        let machine = world.observed.machines.keys().next().unwrap().to_string();
+        let drained = Durations {
+            drain: Some(7),
+            verify: None,
+        };
+        let configuration = world.configuration(&machine);
+        NodeChange {
+            durations: drained,
+            ..NodeChange::default()
+        }
+        .write_to(configuration);
+        let status = configuration.status.get_or_insert_default();
+        status.last_attempt.get_or_insert_default().finished_at = Some(Time(at(100)));
+        let inventory = Inventory::of(&world.observed);
+        let after = |step| durations_after(inventory.get(&name(&machine)), &step, at(130));
+        let verify = Some(30);
+        assert_eq!(after(Move::Complete), Durations { verify, ..drained });
+        assert_eq!(after(Move::ForgetPrevious), drained);
+        assert_eq!(after(Move::Stage), Durations::default());
+    }
+
+    #[test]
+    fn only_a_spec_that_was_activated_becomes_the_previous_one() {
+        for (hold, is_previous) in [(false, true), (true, false)] {
+            let mut existing = NixosConfiguration::default();
+            existing.spec.hold = hold;
+            let record = record_before_change(Some(&existing), NodeChange::default());
+            assert_eq!(record.previous().is_some(), is_previous, "hold: {hold}");
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! No Pod is disrupted without a drain, and none is drained for a harmless change.
+
+use std::collections::BTreeMap;
+
+use nico_api::NixosConfiguration;
+use nico_api::names::MachineName;
+use nico_api::node_change::{DrainKind, NodeChange};
+use nico_cluster_plan::action::Action;
+use nico_cluster_plan::observed::{Observed, Workload};
+use nico_cluster_plan::plan::{Plan, drift};
+
+use super::{Decision, watch};
+use crate::cluster::Cluster;
+use crate::world::World;
+
+/// The default of `drain.timeout`, in seconds.
+const DRAIN_TIMEOUT: i64 = 300;
+
+/// The machines whose Pods run and could be moved, each with whether its drain has timed out.
+pub(super) fn undrained(
+    world: &World,
+    number: usize,
+    observed: &Observed,
+) -> BTreeMap<MachineName, bool> {
+    let cluster = &world.clusters[number];
+    let can_drain = cluster.shape.drains && matches!(observed.workload, Workload::Reachable(_));
+    let has_room = |machine| {
+        cluster.nodes.iter().any(|(name, it)| {
+            name != machine && it.reports_ready && !it.unschedulable && !it.is_tainted
+        })
+    };
+    let running = cluster.nodes.iter().filter(|(name, node)| {
+        can_drain
+            && node.has_pod
+            && node.reports_ready
+            && world.kubelet_works(number, name)
+            && (!world.hosts[*name].is_control_plane() || has_room(*name))
+    });
+    running
+        .map(|(name, node)| {
+            (
+                name.clone(),
+                node.drain
+                    .iter()
+                    .any(|it| world.now - it.since.as_second() >= DRAIN_TIMEOUT),
+            )
+        })
+        .collect()
+}
+
+/// Checked whenever NICO disrupts the Pods of a machine. A rollback waits for its drain only until that times out.
+pub(crate) fn of_disruption(
+    machine: &MachineName,
+    decision: &Decision,
+    is_rollback: bool,
+) -> Result<(), String> {
+    match decision.undrained.get(machine) {
+        Some(false) if is_rollback => Err(format!("{machine} is rolled back without a drain")),
+        Some(_) if !is_rollback => Err(format!("{machine} is disrupted without a drain")),
+        _ => Ok(()),
+    }
+}
+
+/// Whether an action drains a node for a change that has begun already, or for its rollback.
+pub(super) fn is_late_drain(cluster: &Cluster, action: &Action) -> bool {
+    let Action::DrainNode {
+        machine, attempt, ..
+    } = action
+    else {
+        return false;
+    };
+    let is_released = |it: &NixosConfiguration| {
+        !it.spec.hold
+            && NodeChange::of(it).permit.is_some()
+            && NodeChange::of(it).changing_since.is_some()
+    };
+    DrainKind::parse(attempt) == DrainKind::Rollback
+        || cluster.configuration_of(machine).is_some_and(is_released)
+}
+
+pub(super) fn is_staged_harmless(configuration: &NixosConfiguration) -> bool {
+    let is_harmless = configuration.status.iter().any(|status| {
+        status.reboot_required != Some(true)
+            && status.staged.iter().any(|it| it.differences.is_some())
+    });
+    is_harmless && !drift::is_reported(configuration)
+}
+
+pub(super) fn of_plan(
+    world: &World,
+    number: usize,
+    observed: &Observed,
+    plan: &Plan,
+) -> Result<(), String> {
+    for machine in watch::begun_updates(world, number, observed, plan) {
+        let is_drained = plan.actions.iter().any(
+            |it| matches!(it, Action::DrainNode { machine: drained, .. } if *drained == machine),
+        );
+        // A worker also restarts for a setting that the control plane has yet to get.
+        let has_one_setting = world.commits.iter().all(|it| it.setting == 0);
+        if is_drained
+            && has_one_setting
+            && observed
+                .configuration_of(&machine)
+                .is_some_and(is_staged_harmless)
+        {
+            return Err(format!("{machine} is drained for a harmless change"));
+        }
+    }
+    Ok(())
+}

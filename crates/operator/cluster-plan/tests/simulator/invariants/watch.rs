@@ -1,0 +1,94 @@
+//! While a node is down after its update, no healthy node of any role gets the change.
+
+use nico_api::names::MachineName;
+use nico_api::node_change::NodeChange;
+use nico_cluster_plan::action::Action;
+use nico_cluster_plan::observed::{Observed, Workload};
+use nico_cluster_plan::plan::Plan;
+
+use super::members;
+use super::waits::begins;
+use crate::cluster::Cluster;
+use crate::configuration::machine_of;
+use crate::world::World;
+
+/// Follows the machines that have passed the current rollout.
+pub(crate) fn note(cluster: &mut Cluster, action: &Action) {
+    match action {
+        Action::CompleteUpdate(it) => {
+            let record = cluster
+                .configuration_of(&machine_of(it))
+                .map(NodeChange::of);
+            if record.is_some_and(|it| {
+                it.health_check.before.is_some() && it.previous.is_some() && it.failure.is_none()
+            }) {
+                cluster.passed.insert(machine_of(it));
+            }
+        }
+        Action::CreateConfiguration(it)
+        | Action::StageConfiguration(it)
+        | Action::ForgetPreviousSpec(it)
+        | Action::RollBackConfiguration {
+            configuration: it, ..
+        } => {
+            cluster.passed.remove(&machine_of(it));
+        }
+        _ => {}
+    }
+}
+
+/// The healthy machines whose update a plan begins.
+pub(super) fn begun_updates(
+    world: &World,
+    number: usize,
+    observed: &Observed,
+    plan: &Plan,
+) -> Vec<MachineName> {
+    let updates = plan.actions.iter().filter(|it| match it {
+        Action::DrainNode { attempt, .. } => attempt.starts_with("sha256:"),
+        other => matches!(other, Action::UpdateConfiguration(_)),
+    });
+    let is_healthy = |machine: &MachineName| {
+        let host = &world.hosts[machine];
+        matches!(observed.workload, Workload::Reachable(_))
+            && world.looks_ready(number, machine)
+            && host.works(world.now)
+            && (!host.is_control_plane() || world.api_server_works(number, machine))
+            && members(observed, plan).iter().any(|it| {
+                machine_of(it) == *machine
+                    && it.spec.hold
+                    && NodeChange::of(it).changing_since.is_none()
+            })
+    };
+    updates
+        .filter_map(|it| Some(begins(world, number, observed, it)?.0))
+        .filter(is_healthy)
+        .collect()
+}
+
+pub(super) fn of_plan(
+    world: &World,
+    number: usize,
+    observed: &Observed,
+    plan: &Plan,
+) -> Result<(), String> {
+    let Some(next) = begun_updates(world, number, observed, plan).pop() else {
+        return Ok(());
+    };
+    let is_down = |it: &MachineName| {
+        world.clusters[number].passed.contains(it)
+            && !world.looks_ready(number, it)
+            && !world.machines[it].spec.maintenance
+            && world.hosts[it].data.is_some()
+    };
+    match members(observed, plan)
+        .into_iter()
+        .map(machine_of)
+        .find(is_down)
+    {
+        Some(down) => Err(format!(
+            "{next} is updated while {down} is down after its own update"
+        )),
+        None => Ok(()),
+    }
+}
