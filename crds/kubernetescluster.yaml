@@ -1960,6 +1960,10 @@ spec:
                     default: ""
                     description: The latest commit that is known to have them.
                     type: string
+                  pendingCommit:
+                    description: A newer commit that is still being evaluated.
+                    nullable: true
+                    type: string
                   retriedStep:
                     description: The steps at which an update can fail, in order.
                     enum:

@@ -92,7 +92,16 @@ fn consequences(
     let name = cluster.name_any();
     let describe = |entry: &HistoryEntry| {
         let description = history::with_details(entry.clone()).description();
-        let line = format!("{} {:?}", short(entry.name()), entry.result);
+        let later = entry
+            .introduced_by
+            .iter()
+            .map(|_| format!(" (same systems as {})", short(&entry.commit)));
+        let line = format!(
+            "{}{} {:?}",
+            short(entry.name()),
+            String::from_iter(later),
+            entry.result
+        );
         description.map_or(line.clone(), |it| format!("{line}: {it}"))
     };
     let mut lines = vec![

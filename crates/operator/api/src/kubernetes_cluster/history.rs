@@ -50,6 +50,9 @@ pub struct SourceStatus {
     pub commit: String,
     /// The latest commit that is known to have them.
     pub latest_commit: String,
+    /// A newer commit that is still being evaluated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pending_commit: Option<String>,
     /// The files that have changed from `commit` to `latestCommit`.
     pub changed_files: ChangedFiles,
     /// Hash (`sha256:…`) of the generated configuration with which the commits were compared.

@@ -6,16 +6,18 @@ use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
 use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
 use nico_api::comparison::{Request, Verdict};
+use nico_api::labels::RECONCILE_AT;
 use nico_api::names::CommitId;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::observed::{Comparison, Observed};
 use crate::plan::queries;
 
-/// The time for which a cluster in which nothing is going on waits for the result. That saves a reconcile, and lets a commit to
-/// its manifests be recognized before they take effect.
-const WAIT: Duration = Duration::from_secs(5);
+/// The time for which a cluster with `ignoredPaths` waits for the result, unless a change is going on. A commit to its manifests
+/// is then recognized before they take effect.
+const WAIT: Duration = Duration::from_secs(3);
 
 /// The delay before a comparison without a result is repeated.
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
@@ -26,6 +28,8 @@ pub type Comparer = Arc<dyn Fn(Request) -> BoxFuture<'static, Verdict> + Send + 
 struct Entry {
     from: CommitId,
     to: CommitId,
+    /// The user's last request to retry, which ends an evaluation that hangs.
+    request: Option<String>,
     started: Instant,
     task: Option<AbortOnDropHandle<Verdict>>,
     result: Comparison,
@@ -54,6 +58,7 @@ impl Comparisons {
             self.comparer.as_ref()?,
             queries::commits_to_compare(observed)?,
         );
+        let request = observed.cluster.annotations().get(RECONCILE_AT).cloned();
         let is_due = |it: &Entry| {
             it.task.is_none()
                 && matches!(
@@ -65,28 +70,32 @@ impl Comparisons {
                 )
                 && (it.to != to || it.started.elapsed() >= RETRY_INTERVAL)
         };
-        let (mut entry, mut wait) = match known.filter(|it| it.from == from) {
-            Some(entry) if !is_due(&entry) => (entry, Duration::ZERO),
-            last => {
-                let task = AbortOnDropHandle::new(tokio::spawn(comparer(queries::comparison(
-                    observed, now,
-                )?)));
-                let result = last.map_or(Comparison::Running, |it| it.result);
-                (
-                    Entry {
-                        from,
-                        to,
-                        started: Instant::now(),
-                        task: Some(task),
-                        result,
-                    },
-                    WAIT,
-                )
-            }
-        };
+        let (mut entry, mut wait) =
+            match known.filter(|it| it.from == from && it.request == request) {
+                Some(entry) if !is_due(&entry) => (entry, Duration::ZERO),
+                last => {
+                    let task = AbortOnDropHandle::new(tokio::spawn(comparer(queries::comparison(
+                        observed, now,
+                    )?)));
+                    let result = last.map_or(Comparison::Running, |it| it.result);
+                    (
+                        Entry {
+                            from,
+                            to,
+                            request,
+                            started: Instant::now(),
+                            task: Some(task),
+                            result,
+                        },
+                        WAIT,
+                    )
+                }
+            };
         let mut statuses = observed.cluster.status.iter();
-        if statuses
-            .any(|it| !it.blockers.is_empty() || it.rollout.iter().any(|it| !it.current.is_empty()))
+        if observed.cluster.spec.ignored_paths.is_empty()
+            || statuses.any(|it| {
+                !it.blockers.is_empty() || it.rollout.iter().any(|it| !it.current.is_empty())
+            })
         {
             wait = Duration::ZERO;
         }

@@ -147,6 +147,13 @@ impl Subject<'_> {
             (Some(_), _) => with(format!("rolling out {target}")),
             (None, Some(running)) => match doing.filter(|_| !report.ready) {
                 Some(doing) => doing,
+                None if let Some(next) = report
+                    .source
+                    .as_ref()
+                    .and_then(|it| it.pending_commit.as_ref()) =>
+                {
+                    format!("evaluating commit {}", short(next))
+                }
                 None if let Some(latest) =
                     report.revision.as_ref().filter(|it| it.commit != running) =>
                 {

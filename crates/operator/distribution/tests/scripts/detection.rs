@@ -72,7 +72,11 @@ fn the_kubernetes_module_of_nixos_is_an_unknown_distribution() {
     );
     host.write("/etc/kubernetes/cluster-admin.kubeconfig", "{}");
     host.write("/var/lib/kubelet/cpu_manager_state", "{}");
-    assert_eq!(host.inspect(), Inspection::default());
+    let found = Inspection {
+        boot_id: None,
+        ..host.inspect()
+    };
+    assert_eq!(found, Inspection::default());
     host.fails(&script::leave_etcd(), "the distribution is unknown");
 }
 

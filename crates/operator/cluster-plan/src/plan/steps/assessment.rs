@@ -78,6 +78,10 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
     if let Some(source) = repinning::next(inventory.observed, &assessment) {
         assessment = assess_with(inventory, Some(source), now);
     }
+    if let Some(source) = &mut assessment.source {
+        let head = commits::head(inventory.observed).map(ToString::to_string);
+        source.pending_commit = head.filter(|it| *it != source.latest_commit);
+    }
     // After a failure or a rollback, the old hash shows that the commits were compared for other members.
     let is_held = matches!(assessment.rollout.state, State::Failed { .. })
         || rollback::requested(&inventory.observed.cluster).is_some();

@@ -200,3 +200,17 @@ fn an_idle_cluster_stays_ready_while_it_follows_such_commits() {
         );
     }
 }
+
+#[test]
+fn a_cluster_without_the_newer_fields_is_not_ready_while_a_commit_is_evaluated() {
+    for (settings, is_ready) in [(Event::UseDefaults, true), (Event::Probe, false)] {
+        let world = world_after(
+            &Setup::one_cluster(K3s, 1, 0),
+            &[settings, Event::ToggleSlowEvaluation, README, run(1, 1)],
+        );
+        assert_eq!(
+            condition::is_true(&status(&world).conditions, "Ready"),
+            is_ready
+        );
+    }
+}

@@ -92,6 +92,11 @@ impl Report<'_> {
         failing.sort_by_key(|state| state.status == ConditionStatus::Unknown);
         match failing.first() {
             Some(state) => ConditionState::new(state.status, state.reason, &*state.message),
+            None if let Some(commit) = self.awaited_commit() => ConditionState::new(
+                false,
+                Reason::Staging,
+                format!("evaluating commit {commit:.7}"),
+            ),
             None => {
                 let count = self.assessment.members.len();
                 let message = format!("{count} machines are ready");
@@ -99,6 +104,14 @@ impl Report<'_> {
                 self.unless_uncertain(kind::READY, all_ready)
             }
         }
+    }
+
+    /// The commit that is being evaluated, in a cluster whose users may wait for `Ready` to see it deployed.
+    fn awaited_commit(&self) -> Option<&String> {
+        let spec = &self.observed.cluster.spec;
+        let commit = self.assessment.source.as_ref()?.pending_commit.as_ref();
+        commit
+            .filter(|_| spec.ignored_paths.is_empty() && spec.rollout().harmless_changes.is_none())
     }
 
     /// Whether a Ready cluster has only got a new commit, and no system is known to differ.
