@@ -6,6 +6,7 @@ use nico_etcd::{Effect, Quorum};
 
 use super::{join_rules, outage, suspects, worker_rules};
 use crate::plan::known::baseline;
+use crate::plan::known::disruptive_operation::is_defragmenting;
 use crate::plan::known::etcd::{Membership, Peer};
 use crate::plan::known::facts::Repair::{UnverifiedChange, WaitsToJoin};
 use crate::plan::known::facts::Truth::No;
@@ -157,6 +158,16 @@ fn serving_control_plane(
         .that(|it| is_idle(it) && it.stage == Stage::Joining && it.machine.facts.is_serving());
     blockers.extend(after(Change::Join, joining));
     blockers.extend(input.api_not_ready());
+    // Its member only looks unhealthy meanwhile, which must not put the leader ahead of the others.
+    let is_defragmented = input.requested.iter().any(|it| {
+        is_defragmenting(it)
+            && it.is_approved()
+            && it.spec.machine_ref.name == machine.machine.as_str()
+    });
+    blockers.extend(after(
+        Change::Defragment,
+        (is_defragmented && change == Change::Update).then_some(machine),
+    ));
     let restarting = cluster.that(|it| it.is(machine) || it.active.is_some() && !it.is_draining());
     blockers.extend(cluster.unhealthy_peers(&[unhealthy, restarting].concat()));
     let leaving = (input.leaving.iter()).filter(|it| cluster.is_leaving_etcd(it));

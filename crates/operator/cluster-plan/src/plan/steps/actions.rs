@@ -78,7 +78,10 @@ pub(crate) fn of(
     actions.extend(resets(inventory, assessment));
     actions.extend(installed(inventory, assessment));
     actions.extend(kubeconfig(observed, assessment, now));
-    actions.extend(defragmentation::due(inventory, now));
+    // A removal that waits for approval pauses the rollout, which would withdraw these requests again.
+    if assessment.pending_removals.is_empty() {
+        actions.extend(defragmentation::due(inventory, now));
+    }
     actions.extend(backups::due(observed, &assessment.rollout, now));
     actions
 }
