@@ -72,7 +72,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         bail!(
             "cannot roll back {name}: commit {} would downgrade Kubernetes from {from} to {to}, which may corrupt \
              etcd's data; push a fix instead, or run `nico etcd backup {name}` and add --allow-downgrade",
-            short(&proposal.target.commit)
+            short(proposal.target.name())
         );
     }
     let consequences = consequences(&management, &cluster, &proposal);

@@ -511,7 +511,7 @@ pub(super) fn propose_rollback(
         Some((from, to)) => Err(refused(format!(
             "commit {} would downgrade Kubernetes from {from} to {to}, which may corrupt etcd's data; push a fix \
              instead, or back up etcd and run `nico rollback --allow-downgrade`",
-            short(&proposal.target.commit)
+            short(proposal.target.name())
         ))),
         None => Ok(proposal),
     }

@@ -94,9 +94,20 @@ pub fn propose(cluster: &KubernetesCluster, to: Option<&str>) -> Result<Proposal
     let downgrade = (history.iter().find_map(version).zip(version(target)))
         .filter(|(from, to)| to < from)
         .map(|(from, to)| (from.to_string(), to.to_string()));
+    // Under the name that they know, the machines that still run these systems have nothing to evaluate.
+    let is_applied = status
+        .revision
+        .iter()
+        .any(|it| it.applied() == target.name());
+    let keeps_name = is_applied && to.is_none_or(|it| target.name().starts_with(it));
     Ok(Proposal {
         rollback: Rollback {
-            commit: target.commit.clone(),
+            commit: if keeps_name {
+                target.name()
+            } else {
+                &target.commit
+            }
+            .clone(),
             instead_of: head,
             allow_downgrade: false,
         },
