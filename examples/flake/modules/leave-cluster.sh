@@ -52,9 +52,9 @@ remove_interfaces() {
     done
 }
 
-# Removes the firewall chains and rules that match the regular expression $1.
+# Removes the firewall chains and rules that match the regular expression $1. kube-proxy may have chosen either backend.
 remove_rules() {
-    for tool in iptables ip6tables; do
+    for tool in iptables ip6tables iptables-legacy ip6tables-legacy; do
         rules=$("$tool-save" 2>/dev/null) || continue
         printf '%s\n' "$rules" | grep -Eq "$1" || continue
         printf '%s\n' "$rules" | grep -Ev "$1" | "$tool-restore" ||
