@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 use anyhow::{Context, Result, ensure};
+use nico_sandbox::distribution::Distribution;
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, Kind};
@@ -89,6 +90,11 @@ pub async fn objects(cluster: &Cluster<'_>) -> Result<Objects> {
         {
             annotations
                 .retain(|key, _| !key.starts_with("etcd.") && !key.starts_with("k3s.io/node-"));
+        }
+        if key == "ConfigMap kube-system/extension-apiserver-authentication"
+            && cluster.kind.distribution() == Some(Distribution::K0s)
+        {
+            object["data"]["requestheader-client-ca-file"] = json!(null);
         }
         for field in ["resourceVersion", "managedFields"] {
             object["metadata"][field] = json!(null);
