@@ -39,8 +39,8 @@ pub enum ChangedFiles {
     /// None, or only ignored ones.
     #[default]
     Ignored,
-    /// Other files, but no Nix file.
+    /// Other files, which are not known to change a reset system.
     Other,
-    /// A Nix file or a lock file.
+    /// A Nix file or a lock file, which may change a reset system.
     Nix,
 }

@@ -353,6 +353,47 @@ mod tests {
 
     use super::*;
 
+    fn topics(status: serde_json::Value) -> Vec<Topic> {
+        let cluster = KubernetesCluster {
+            status: serde_json::from_value(status).unwrap(),
+            ..KubernetesCluster::default()
+        };
+        let snapshot = Snapshot {
+            clusters: Known::of([cluster.clone()]),
+            ..Snapshot::default()
+        };
+        Topics::of(
+            &cluster,
+            &report(&snapshot, Timestamp::MAX).clusters[0],
+            None,
+        )
+        .current
+    }
+
+    #[test]
+    fn a_later_commit_with_the_same_systems_gets_only_the_result() {
+        for (result, expected) in [
+            ("InProgress", &["Status(Pending) a"][..]),
+            ("Succeeded", &["Status(Success) a", "Status(Success) b"]),
+            (
+                "Failed",
+                &["RolloutFailed a", "Status(Failure) a", "Status(Failure) b"],
+            ),
+        ] {
+            let topics = topics(
+                json!({"history": [{"commit": "b", "introducedBy": "a", "result": result}]}),
+            );
+            let describe = |it: &Topic| {
+                format!(
+                    "{:?} {}",
+                    it.message.event,
+                    it.message.commit.as_ref().unwrap()
+                )
+            };
+            assert_eq!(Vec::from_iter(topics.iter().map(describe)), expected);
+        }
+    }
+
     #[test]
     fn each_state_of_a_cluster_has_its_message() {
         let condition = |kind, reason| json!([{"type": kind, "status": "False", "reason": reason, "message": "cause", "lastTransitionTime": Timestamp::MAX}]);
@@ -385,20 +426,7 @@ mod tests {
                 "Status(Superseded) 0",
             ),
         ] {
-            let cluster = KubernetesCluster {
-                status: serde_json::from_value(status).unwrap(),
-                ..KubernetesCluster::default()
-            };
-            let snapshot = Snapshot {
-                clusters: Known::of([cluster.clone()]),
-                ..Snapshot::default()
-            };
-            let topics = Topics::of(
-                &cluster,
-                &report(&snapshot, Timestamp::MAX).clusters[0],
-                None,
-            )
-            .current;
+            let topics = topics(status);
             assert_eq!(
                 Vec::from_iter(
                     topics

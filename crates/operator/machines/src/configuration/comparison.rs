@@ -35,7 +35,7 @@ async fn compare(reconciler: &Reconciler, request: &Request) -> Result<Verdict, 
     // The files do not matter for the repository, and their Secrets may not exist yet.
     let mut first = first.clone();
     first.spec.additional_files.clear();
-    let first = desired(reconciler, &first).await?;
+    let first = desired(reconciler, &first, Purpose::Install).await?;
     let mirror = reconciler
         .observer
         .mirrors
@@ -49,8 +49,15 @@ async fn compare(reconciler: &Reconciler, request: &Request) -> Result<Verdict, 
     };
     // Without the field, even an empty commit is evaluated, because a flake may use `self.rev`.
     let is_ignored = files == ChangedFiles::Ignored && !ignored_paths.is_empty();
-    if is_ignored || has_same_systems(reconciler, request, files).await? {
-        return Ok(Verdict::Same(files));
+    if is_ignored || has_same_systems(reconciler, request, files, Purpose::Install).await? {
+        // The machines need this commit only for a new reset system.
+        let keeps_resets = files == ChangedFiles::Nix
+            && has_same_systems(reconciler, request, files, Purpose::Remove).await == Ok(true);
+        return Ok(Verdict::Same(if keeps_resets {
+            ChangedFiles::Other
+        } else {
+            files
+        }));
     }
     let origin = mirror.origin(from, to, ignored_paths).await;
     Ok(Verdict::Different(origin.unwrap_or_else(|_| to.clone())))
@@ -60,15 +67,27 @@ async fn has_same_systems(
     reconciler: &Reconciler,
     request: &Request,
     files: ChangedFiles,
+    purpose: Purpose,
 ) -> Result<bool, String> {
     let mut trees = BTreeMap::new();
     for configuration in &request.configurations {
-        let desired = desired(reconciler, configuration).await?;
-        let output = desired.request.attribute.clone();
+        let desired = desired(reconciler, configuration, purpose).await?;
+        let output = match purpose {
+            Purpose::Install => desired.request.attribute.clone(),
+            Purpose::Remove => configuration
+                .spec
+                .machine_ref
+                .name
+                .parse()
+                .map_err(|it| chain(&it))?,
+        };
         let (_, outputs) = trees
             .entry(desired.provenance(None).digest)
             .or_insert((desired, Outputs::new()));
-        outputs.insert(output, configuration.spec.full_install);
+        outputs.insert(
+            output,
+            configuration.spec.full_install && purpose == Purpose::Install,
+        );
     }
     for (old, outputs) in trees.into_values() {
         let new = Desired {
@@ -102,6 +121,7 @@ async fn systems(
 async fn desired(
     reconciler: &Reconciler,
     configuration: &NixosConfiguration,
+    purpose: Purpose,
 ) -> Result<Desired, String> {
     let (observer, namespace) = (
         &reconciler.observer,
@@ -112,8 +132,6 @@ async fn desired(
         .get(&configuration.spec.machine_ref.name)
         .await
         .map_err(|it| chain(&it))?;
-    let desired = observer
-        .desired(configuration, &machine, Purpose::Install)
-        .await;
+    let desired = observer.desired(configuration, &machine, purpose).await;
     desired.map_err(|it| chain(&it))?.map_err(|it| it.message)
 }

@@ -49,7 +49,7 @@ impl Evaluator {
     }
 }
 
-/// Flake outputs, each with whether its disk layout is needed.
+/// Flake outputs, each with whether its disk layout is needed. For reset systems, the names are those of their machines.
 pub(super) type Outputs = BTreeMap<FlakeAttribute, bool>;
 
 pub(super) async fn evaluate(
@@ -70,9 +70,22 @@ pub(super) async fn evaluate(
         entry: &workspace.path().join("entry"),
         provenance: &desired.provenance(export.revisions()),
     };
-    let (all, redactor) = (outputs.keys().cloned().collect(), &desired.files.redactor);
-    let mut systems = vec![];
-    for (output, disk_layout) in outputs {
+    let (request, redactor) = (&desired.request, &desired.files.redactor);
+    let mut found = Outputs::new();
+    for (name, disk_layout) in outputs {
+        let output = match request.purpose {
+            Purpose::Install => name.clone(),
+            Purpose::Remove => {
+                reconciler
+                    .nix
+                    .output_for_machine(&tree, &request.attribute, name.as_str(), redactor)
+                    .await?
+            }
+        };
+        found.insert(output, *disk_layout);
+    }
+    let (all, mut systems) = (found.keys().cloned().collect(), vec![]);
+    for (output, disk_layout) in &found {
         systems.push(
             reconciler
                 .nix
