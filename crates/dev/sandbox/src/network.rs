@@ -119,6 +119,27 @@ impl Network {
         Ok(())
     }
 
+    /// Gives a host a new namespace with the same interface, because a kernel forgets its firewall, bridges and routes at a reboot.
+    pub(crate) fn reset(&self, host: &str, number: u8) -> Result<(), NetworkError> {
+        let (namespace, bridge) = (
+            state::namespace(&self.id, Some(host)),
+            state::namespace(&self.id, None),
+        );
+        ip_in(
+            &namespace,
+            &format!("link set eth0 netns {bridge} name card{number}\n"),
+        )?;
+        ip(&format!(
+            "netns delete {namespace}\nnetns add {namespace}\n"
+        ))?;
+        ip_in(
+            &bridge,
+            &format!("link set card{number} netns {namespace} name eth0\n"),
+        )?;
+        ip_in(&namespace, "link set lo up\nlink set eth0 up\n")?;
+        self.set_address(host, number)
+    }
+
     /// Gives a host another address.
     pub(crate) fn set_address(&self, host: &str, number: u8) -> Result<(), NetworkError> {
         let commands = format!(

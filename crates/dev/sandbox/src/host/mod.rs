@@ -195,6 +195,9 @@ impl Host {
         // One that went down by itself left something.
         self.power_off();
         let script = self.directory.join("boot.sh");
+        if script.exists() {
+            self.network.reset(self.name(), self.number)?;
+        }
         let root = self.directory.join("root");
         fs::create_dir_all(&root).map_err(file_error("create", &root))?;
         fs::write(&script, BOOT).map_err(file_error("write", &script))?;
