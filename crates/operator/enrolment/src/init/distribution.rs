@@ -1,5 +1,6 @@
 //! The Kubernetes distribution of a generated flake, and the files that belong to it. No I/O.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
@@ -16,6 +17,21 @@ pub struct Distribution(String);
 impl Distribution {
     /// The distributions for which `nico init` has a module. The first one is the default.
     pub const NAMES: [&str; 4] = ["k3s", "rke2", "k0s", "kubeadm"];
+
+    /// Returns the paths that have to survive a reboot, besides the host keys. A restore keeps its fence in `system.control`.
+    pub(crate) fn persistent_paths(&self) -> Vec<&'static str> {
+        let own = nico_distribution::Distribution::parse(&self.0).map_or(
+            &["/var/lib"][..],
+            nico_distribution::Distribution::data_directories,
+        );
+        let common = [
+            "/etc/machine-id",
+            "/etc/systemd/system.control",
+            "/var/lib/kubelet",
+            "/var/lib/nio",
+        ];
+        Vec::from_iter(BTreeSet::from_iter(common.iter().chain(own).copied()))
+    }
 
     /// Returns the distribution that the text of [`FILE`] names, if that is a plain string.
     fn named_in(text: &str) -> Option<Self> {

@@ -75,7 +75,10 @@ pub(super) async fn generate(
     });
     let mut boots_unattended = !existing.any(|it| host::may_prompt(&it, ""));
     for (machine, survey) in surveys {
-        let (name, host) = (machine.name_any(), host::describe(machine, &survey));
+        let (name, host) = (
+            machine.name_any(),
+            host::describe(machine, &survey, distribution),
+        );
         boots_unattended &= !host::may_prompt(
             &[&host.module, host.hardware.as_deref().unwrap_or_default()].concat(),
             &survey,

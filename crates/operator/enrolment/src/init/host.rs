@@ -20,6 +20,8 @@ use nico_boot::settings::string;
 use nico_terminal::text::printable;
 use serde_json::Value;
 
+use super::Distribution;
+
 pub(super) use originals::keep_originals;
 
 /// The files of a machine.
@@ -45,13 +47,24 @@ pub(super) fn may_prompt(files: &str, survey: &str) -> bool {
 }
 
 /// Generates the files of a machine.
-pub(super) fn describe(machine: &Machine, survey: &str) -> Host {
+pub(super) fn describe(machine: &Machine, survey: &str, distribution: &Distribution) -> Host {
     let (name, facts) = (machine.name_any(), Facts::parse(survey));
     let mut originals = originals::read(survey);
     let mut draft = match machine.facts().operating_system() {
         Some(OperatingSystem::Nixos) => installed::draft(&name, survey, &facts, &originals),
         _ => from_scratch::draft(machine, survey, &facts),
     };
+    if facts.is_installed
+        && facts
+            .fstab
+            .iter()
+            .any(|it| it.mount_point == "/" && it.fs_type == "tmpfs")
+    {
+        let paths = distribution.persistent_paths().join(", ");
+        draft.to_do.push(format!(
+            "its root is a tmpfs, so make sure that {paths} and its SSH host keys survive a reboot"
+        ));
+    }
     let watchdog = draft.extend_list(
         "boot.initrd.availableKernelModules",
         &Vec::from_iter(rows(survey, "watchdog")),

@@ -3,6 +3,8 @@ PATH="${PATH:-/bin}:/run/current-system/sw/bin:/usr/bin:/bin"
 
 for disk in /sys/block/*; do
   name=${disk##*/}
+  # Each path to an NVMe disk is a hidden device.
+  ! grep -qsx 1 "$disk/hidden" || continue
   # The stick with the installer is a disk, too.
   case $(cat "$disk/removable" "$disk/ro" 2>/dev/null | tr -d '\n'):$(readlink -f "$disk") in
   00:*/usb*) continue ;;

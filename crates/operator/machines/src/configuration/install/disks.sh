@@ -122,6 +122,7 @@ for path in /sys/class/block/*; do
     case $name in
         loop* | ram* | zram* | sr* | fd*) continue ;;
     esac
+    ! grep -qsx 1 "$path/hidden" || continue
     label=$(sed -n 's/^PARTNAME=//p' "$path/uevent")
     [ -z "$label" ] || row partition "$(disk_below "$name")" "$name" "$label"
     size=$(cat "$path/size")

@@ -145,12 +145,6 @@ fn file_systems(draft: &mut Draft, facts: &Facts, mounts: &[&FileSystem], swap: 
             ));
             continue;
         }
-        if path == "/" && entry.fs_type == "tmpfs" {
-            let kept = "/etc/ssh/ssh_host_*, /etc/machine-id, /etc/rancher and /var/lib";
-            draft.to_do.push(format!(
-                "its root is a tmpfs, so make sure that {kept} survive a reboot"
-            ));
-        }
         let mut entry = FileSystem {
             device: stable(&entry.device),
             ..(*entry).clone()

@@ -46,6 +46,10 @@ fn with_configuration(boot_facts: &str, settings: &str) -> String {
     format!("{SCAN}file configuration.nix\n{rows}{boot_facts}")
 }
 
+fn describe(machine: &Machine, survey: &str) -> Host {
+    super::describe(machine, survey, &"kubeadm".parse().unwrap())
+}
+
 /// Returns the survey of an installer or another distribution on the hardware of a host.
 fn not_installed(rows: &str, boot_facts: &str) -> String {
     format!("{rows}\n{}", boot_facts.replace("boot\tinstalled\n", ""))
@@ -183,7 +187,10 @@ fn whatever_cannot_be_derived_is_a_to_do_that_fails_the_evaluation() {
             with_configuration(&LUKS.replace("by-uuid", "by-x"), UNLOCKING),
             "the header of the LUKS volume",
         ),
-        (with_configuration(BTRFS, ""), "its root is a tmpfs"),
+        (
+            with_configuration(BTRFS, ""),
+            "its root is a tmpfs, so make sure that /etc/kubernetes, /etc/machine-id, /etc/systemd/system.control,",
+        ),
         (
             with_configuration(THIN, ""),
             "declare the vlan interface vlan5",
@@ -353,4 +360,27 @@ fn the_initrd_gets_the_driver_of_the_watchdog() {
         assert_eq!(module.matches("availableKernelModules").count(), 1);
         assert!(!may_prompt(&module, "") && may_prompt(&module, "prompt zfs"));
     }
+}
+
+#[test]
+fn a_path_to_an_nvme_disk_is_no_second_disk() {
+    let block = tempfile::tempdir().unwrap();
+    for (name, hidden) in [("nvme0c0n1", "1\n"), ("nvme0n1", "0\n")] {
+        let disk = block.path().join(name);
+        std::fs::create_dir(&disk).unwrap();
+        for (file, text) in [("hidden", hidden), ("removable", "0\n"), ("ro", "0\n")] {
+            std::fs::write(disk.join(file), text).unwrap();
+        }
+    }
+    let script =
+        include_str!("../../survey.sh").replace("/sys/block", &block.path().to_string_lossy());
+    let output = std::process::Command::new("sh")
+        .args(["-c", &script])
+        .output()
+        .unwrap();
+    let survey = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(
+        Vec::from_iter(rows(&survey, "disk").filter_map(|it| it.split(' ').next())),
+        ["nvme0n1"]
+    );
 }
