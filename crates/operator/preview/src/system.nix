@@ -20,6 +20,16 @@ let
     (config.services.rke2.configPath or null)
   ];
   configures = file: builtins.match ".*(k3s|rke2|k0s|kubeadm).*[.](ya?ml|json|env)" file.target or "" != null;
+  # NixOS joins /etc/tmpfiles.d from packages. The names of its own tell which file they have.
+  tmpfiles = builtins.groupBy (
+    package:
+    if package.name or "" == "nixos-tmpfiles.d" then
+      "tmpfiles.d/00-nixos.conf"
+    else if builtins.match ".*[.]conf" package.name or "" != null then
+      "tmpfiles.d/${package.name}"
+    else
+      "tmpfiles.d"
+  ) (config.systemd.tmpfiles.packages or [ ]);
   unit = _: unit: {
     enable = unit.enable or true;
     text = unit.text or null;
@@ -37,12 +47,13 @@ in
     firmware = path (config.hardware.firmware or null);
     activation = builtins.hashString "sha256" (
       toString (
-        builtins.split "/[a-z0-9]{32}-(etc|system-path|users-groups[.]json)([^A-Za-z0-9._-])" (
+        builtins.split "/[a-z0-9]{32}-(etc|etc-lowerdir|etc-metadata[.]erofs|system-path|users-groups[.]json)([^A-Za-z0-9._-])" (
           config.system.activationScripts.script or ""
         )
       )
     );
   };
+  programs = map (package: "${package}") (config.environment.systemPackages or [ ]);
   boot = {
     kernel = path (config.boot.kernelPackages.kernel or null);
     kernelVersion = optional (config.boot.kernelPackages.kernel.version or null);
@@ -78,5 +89,5 @@ in
       name = file.target;
       value = "${file.source} ${file.mode or ""} ${file.user or ""} ${file.group or ""}";
     }) (builtins.filter (file: file ? target && file ? source) files)
-  );
+  ) // builtins.mapAttrs (_: toString) tmpfiles;
 }

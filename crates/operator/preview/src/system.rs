@@ -20,6 +20,8 @@ pub(crate) struct System {
     pub(crate) boot: Boot,
     /// The identity of the other parts that decide whether a change is harmless.
     pub(crate) parts: BTreeMap<String, Option<String>>,
+    /// The store paths of `environment.systemPackages`.
+    pub(crate) programs: Vec<String>,
     pub(crate) systemd: Systemd,
     /// The source, mode and owner of each entry in `/etc`, by relative path.
     pub(crate) etc: BTreeMap<String, String>,

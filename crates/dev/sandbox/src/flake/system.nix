@@ -91,6 +91,7 @@ derivation (
   # The options of NixOS that `nico plan --ref` compares.
   options = {
     systemd = { inherit units; };
+    environment.systemPackages = packages;
     environment.etc = builtins.mapAttrs (target: text: {
       inherit target text;
       source = builtins.toFile "etc" (builtins.unsafeDiscardStringContext text);

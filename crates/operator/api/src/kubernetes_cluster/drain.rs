@@ -89,4 +89,7 @@ pub struct HarmlessChanges {
     /// Paths in `/etc`, such as `/etc/backup.conf`. A final `*` matches any text.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<String>,
+    /// Names of `environment.systemPackages` that may be removed or replaced, such as `restic`. A final `*` matches any text.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub packages: Vec<String>,
 }

@@ -5,6 +5,8 @@
 //!   `unit_set`: the units of one system; `mounts`: `/etc/fstab`
 
 mod mounts;
+#[cfg(test)]
+mod names_tests;
 mod packages;
 #[cfg(test)]
 mod tests;
@@ -75,8 +77,13 @@ pub(crate) fn differences(old: &System, new: &System) -> Option<Vec<String>> {
     let mut parts = keys(before.units.as_ref()?, after.units.as_ref()?);
     parts.extend(keys(&old.parts, &new.parts));
     parts.extend(files(old, new).into_iter().map(|it| it.path));
+    let lost = old.programs.iter().filter(|it| !new.programs.contains(it));
+    parts.extend(lost.map(|it| format!("package:{}", package_name(it))));
     let others = [
-        ("kernel", !boot_changes(&old.boot, &new.boot).is_empty()),
+        ("kernel", old.boot.kernel != new.boot.kernel),
+        ("initrd", old.boot.initrd != new.boot.initrd),
+        ("kernel-modules", old.boot.modules != new.boot.modules),
+        ("kernel-params", old.boot.parameters != new.boot.parameters),
         (
             "switch-inhibitors",
             old.boot.inhibitors != new.boot.inhibitors,

@@ -8,7 +8,15 @@ new=$1
 
 # Prints the activation script without the hashes of what is compared separately, and of the list of users.
 activation() {
-  sed -E "s,$1,,g; s,/[a-z0-9]{32}-(etc|system-path|users-groups\.json)([^A-Za-z0-9._-]|$),\2,g" "$1/activate"
+  sed -E "s,$1,,g; s,/[a-z0-9]{32}-(etc|etc-lowerdir|etc-metadata\.erofs|system-path|users-groups\.json)([^A-Za-z0-9._-]|$),\2,g" "$1/activate"
+}
+
+# Prints the packages whose programs are removed or replaced.
+lost_packages() {
+  for program in "$old"/sw/bin/* "$old"/sw/sbin/*; do
+    # shellcheck disable=SC3013
+    [ ! -e "$program" ] || [ "$program" -ef "$new${program#"$old"}" ] || readlink "$program" || readlink -e "$program"
+  done | sed -E 's,^.*/[a-z0-9]{32}-([^/]*).*,\1,; s,.*/,,; s/-[0-9].*//; s/^/package:/'
 }
 
 compare_entries() {
@@ -26,6 +34,7 @@ compare() {
   case $1 in
   # These follow from the other parts, or have no effect on a running host.
   bin | boot.json | dry-activate | extra-dependencies | init | nixos-version | prepare-root | specialisation | units) ;;
+  etc-basedir | etc-metadata-image) ;;
   activate) [ "$(activation "$old")" = "$(activation "$new")" ] || echo activation ;;
   etc | etc/systemd/system) compare_entries "$1/" ;;
   *)
@@ -38,6 +47,9 @@ compare() {
   esac
 }
 
-compare_entries '' </dev/null |
+{
+  compare_entries ''
+  lost_packages
+} </dev/null |
   sed -E 's,^etc/systemd/system/(.*)\.d/.*,\1,; s,^etc/systemd/system/(.*/)?,,; s,^etc/,/&,; s,^sw/.*,sw,; s/\.(mode|uid|gid)$//' |
   sort -u | sed 's/^/differs: /'

@@ -15,6 +15,7 @@ fn case(lines: &[&str], differences: Option<&str>) -> Case {
     ))
     .drained();
     case.strategy.harmless_changes = Some(HarmlessChanges {
+        packages: vec![],
         units: vec!["backup.*".to_owned(), "ker*".to_owned()],
         files: vec![],
     });
