@@ -96,6 +96,11 @@ spec:
                     - Never
                     - IfNeeded
                     type: string
+                  rebootAfterLockout:
+                    description: |-
+                      Whether the host reboots once if NICO cannot log in after a rollback, and its network still differs from before the
+                      change. For the nodes of a cluster, set the cluster's field of this name.
+                    type: boolean
                   rollback:
                     description: >-
                       Whether the host rolls back to the previous generation if the activation is not
@@ -480,6 +485,25 @@ spec:
                     - Record
                     nullable: true
                     type: string
+                type: object
+              lockout:
+                description: The activation after which NICO could not log in.
+                nullable: true
+                properties:
+                  commit:
+                    description: Git commit that was being activated.
+                    type: string
+                  rollback:
+                    description: The host's report of its rollback, once it is back.
+                    nullable: true
+                    type: string
+                  since:
+                    description: Time at which NICO stopped waiting for the host.
+                    format: date-time
+                    type: string
+                required:
+                - commit
+                - since
                 type: object
               observedGeneration:
                 description: Generation of the spec that this status describes.

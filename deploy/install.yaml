@@ -1002,6 +1002,11 @@ spec:
               paused:
                 description: Pauses the rollout. Updates in progress are completed.
                 type: boolean
+              rebootAfterLockout:
+                description: |-
+                  Whether a host reboots once if NICO cannot log in after its rollback, and its network still differs from before the
+                  change. With power control, NICO cycles a host that stays silent. A host that may need a passphrase is spared.
+                type: boolean
               recurseSubmodules:
                 description: |-
                   Whether the repository's submodules are fetched. Defaults to true. Without them, their directories are
@@ -1301,6 +1306,13 @@ spec:
                     properties:
                       files:
                         description: Paths in `/etc`, such as `/etc/backup.conf`. A final `*` matches any text.
+                        items:
+                          type: string
+                        type: array
+                      packages:
+                        description: >-
+                          Names of `environment.systemPackages` that may be removed or replaced, such as
+                          `restic`. A final `*` matches any text.
                         items:
                           type: string
                         type: array
@@ -2154,6 +2166,42 @@ spec:
                 - Deleting
                 nullable: true
                 type: string
+              podTests:
+                description: The tests that each node gets once it has joined.
+                nullable: true
+                properties:
+                  passed:
+                    description: Machines that have passed. They are tested again only with a new Node.
+                    items:
+                      type: string
+                    type: array
+                  pending:
+                    description: Machines that are being tested.
+                    items:
+                      description: The Pod tests of a node that has not passed them yet.
+                      properties:
+                        machine:
+                          description: Name of the Machine.
+                          type: string
+                        problems:
+                          description: What does not work. Empty for the first 30 seconds.
+                          items:
+                            type: string
+                          type: array
+                        since:
+                          description: Time of the first attempt.
+                          format: date-time
+                          type: string
+                        startsPods:
+                          description: Whether the node has started the test Pod. Absent if the API refuses that Pod.
+                          nullable: true
+                          type: boolean
+                      required:
+                      - machine
+                      - since
+                      type: object
+                    type: array
+                type: object
               restart:
                 description: The restart that `nico restart` has requested last. Absent if it was canceled.
                 nullable: true
@@ -3433,6 +3481,11 @@ spec:
                     - Never
                     - IfNeeded
                     type: string
+                  rebootAfterLockout:
+                    description: |-
+                      Whether the host reboots once if NICO cannot log in after a rollback, and its network still differs from before the
+                      change. For the nodes of a cluster, set the cluster's field of this name.
+                    type: boolean
                   rollback:
                     description: >-
                       Whether the host rolls back to the previous generation if the activation is not
@@ -3817,6 +3870,25 @@ spec:
                     - Record
                     nullable: true
                     type: string
+                type: object
+              lockout:
+                description: The activation after which NICO could not log in.
+                nullable: true
+                properties:
+                  commit:
+                    description: Git commit that was being activated.
+                    type: string
+                  rollback:
+                    description: The host's report of its rollback, once it is back.
+                    nullable: true
+                    type: string
+                  since:
+                    description: Time at which NICO stopped waiting for the host.
+                    format: date-time
+                    type: string
+                required:
+                - commit
+                - since
                 type: object
               observedGeneration:
                 description: Generation of the spec that this status describes.

@@ -10,6 +10,7 @@ mod etcd_rollouts;
 mod examples;
 mod health_command;
 mod least_privilege;
+mod lockouts;
 mod nodes;
 mod notifications;
 mod power;

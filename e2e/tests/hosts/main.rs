@@ -10,6 +10,7 @@ mod git_servers;
 mod host_trouble;
 mod k0s;
 mod k3s;
+mod lockouts;
 mod machines;
 mod mistakes;
 mod networks;

@@ -126,6 +126,9 @@ pub const ADOPTION_CONFIRMED: &str = "nico.homystack.com/adoption-confirmed";
 /// configuration changes nothing on its host, and its first host files wait for the next activation.
 pub const ADOPTED: &str = "nico.homystack.com/adopted";
 
+/// Annotation with the value `true` that passes a cluster's `rebootAfterLockout` on to its NixosConfigurations, with their next change.
+pub const REBOOT_AFTER_LOCKOUT: &str = "nico.homystack.com/reboot-after-lockout";
+
 /// Annotation on a copy of a Secret that is delivered to a cluster's machines: the name of the
 /// original Secret.
 pub const COPY_OF: &str = "nico.homystack.com/copy-of";

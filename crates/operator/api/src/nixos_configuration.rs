@@ -1,5 +1,6 @@
 //! `NixosConfiguration`: a NixOS flake output applied to one Machine.
 
+mod lockout;
 mod status;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
@@ -11,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::labels;
 use crate::references::{LocalReference, SecretKeyReference};
 
+pub use lockout::Lockout;
 pub use status::{
     Attempt, NixosConfigurationStatus, Outcome, Reboot, StagedReset, StagedSystem, Step, Trial,
 };
@@ -237,6 +239,10 @@ pub struct Activation {
     /// modules, and if the change cannot be applied to the running system.
     #[serde(default, skip_serializing_if = "is_default")]
     pub reboot: RebootPolicy,
+    /// Whether the host reboots once if NICO cannot log in after a rollback, and its network still differs from before the
+    /// change. For the nodes of a cluster, set the cluster's field of this name.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reboot_after_lockout: bool,
 }
 
 /// Default values are not serialized, so that a server-side apply of one field does not take
@@ -266,6 +272,7 @@ impl Default for Activation {
             boot_timeout: None,
             rollback: true,
             reboot: RebootPolicy::default(),
+            reboot_after_lockout: false,
         }
     }
 }

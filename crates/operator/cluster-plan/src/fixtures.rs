@@ -168,6 +168,7 @@ impl World {
                 just_failed: std::collections::BTreeSet::new(),
                 worker_inspections: BTreeMap::new(),
                 examinations: BTreeMap::new(),
+                pod_tests: BTreeMap::new(),
                 backups: vec![],
                 restore: None,
                 comparison: crate::observed::Comparison::Unavailable,

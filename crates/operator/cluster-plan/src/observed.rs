@@ -92,6 +92,8 @@ pub struct Observed {
     /// The components of the machines that are [being checked](crate::plan::queries::machines_to_examine), or
     /// [about to be updated](crate::plan::Plan::to_examine).
     pub examinations: BTreeMap<MachineName, components::Examination>,
+    /// The results of the [Pod tests](crate::plan::queries::nodes_to_test) on nodes that have joined.
+    pub pod_tests: BTreeMap<MachineName, components::Examination>,
     /// The MachineOperations of the namespace, oldest first.
     pub operations: Vec<MachineOperation>,
     /// The cluster's EtcdBackups, oldest first.

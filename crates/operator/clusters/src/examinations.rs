@@ -1,4 +1,4 @@
-//! Reads the components of the nodes that are being updated, which the health check compares.
+//! Reads the components of the nodes that are being updated, which the health check compares, and tests new nodes.
 //!
 //! - [`units`]: systemd units, over SSH; [`pods`]: static Pods and those of DaemonSets
 //! - [`tests_on_node`]: starts a Pod, and connects to the kubelet; [`pod_network`]: connects to that Pod
@@ -22,7 +22,7 @@ use nico_runtime::causes::chain;
 
 use crate::kubeconfig::Hosts;
 use crate::observed::Observed;
-use crate::observed::components::{Component, Examination, Kind, State};
+use crate::observed::components::{Component, Examination, Kind, POD_ADMISSION, POD_START, State};
 use crate::plan::queries::Subject;
 
 use tests_on_node::Tests;
@@ -37,6 +37,9 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// Time after which a node that has not started the test Pod counts as unable to, before its update.
 const BASELINE_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// The longest pause between two attempts at the tests of a new node.
+const MAX_TEST_PAUSE: Duration = Duration::from_mins(2);
+
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The results that are reused for one machine.
@@ -45,6 +48,8 @@ struct Entry {
     version: String,
     units: Option<(Instant, Examination)>,
     tests: Tests,
+    /// For a new node: the times of the first attempt and of the next one, and the last result.
+    attempts: Option<(Instant, Instant, Examination)>,
     heartbeats: dependents::Heartbeats,
     leader: k0s_leader::Leader,
 }
@@ -90,7 +95,10 @@ impl Examinations {
             has_leftovers |= !std::mem::take(&mut known).is_empty();
         }
         let examinations = entries.iter_mut().map(async |(subject, entry)| {
-            let examination = examine(sources, subject, entry, is_baseline).await;
+            let examination = match subject.is_new {
+                true => test_new_node(sources, subject, entry).await,
+                false => examine(sources, subject, entry, is_baseline).await,
+            };
             (subject.machine.clone(), examination)
         });
         let examinations = join_all(examinations).await;
@@ -121,6 +129,29 @@ impl Examinations {
     fn lock(&self) -> MutexGuard<'_, HashMap<String, BTreeMap<MachineName, Entry>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Repeats the tests ever more rarely, because each that fails may cost logins and timeouts.
+async fn test_new_node(sources: Sources<'_>, subject: &Subject, entry: &mut Entry) -> Examination {
+    let first = match &entry.attempts {
+        Some((_, next, result)) if Instant::now() < *next => return result.clone(),
+        Some((first, ..)) => *first,
+        None => Instant::now(),
+    };
+    let mut result = of_node(sources, subject, &mut entry.tests, false).await;
+    for test in result
+        .iter_mut()
+        .flatten()
+        .filter(|it| it.name == POD_START && entry.tests.is_refused())
+    {
+        POD_ADMISSION.clone_into(&mut test.name);
+    }
+    entry.attempts = Some((
+        first,
+        Instant::now() + (first.elapsed() / 4).min(MAX_TEST_PAUSE),
+        result.clone(),
+    ));
+    result
 }
 
 async fn examine(

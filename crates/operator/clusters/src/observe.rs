@@ -212,6 +212,7 @@ impl Observer {
             just_failed: BTreeSet::new(),
             worker_inspections: BTreeMap::new(),
             examinations: BTreeMap::new(),
+            pod_tests: BTreeMap::new(),
             evaluation: FlakeEvaluation::Passed,
             comparison: Comparison::Unavailable,
             operations,
@@ -247,8 +248,14 @@ impl Observer {
                     }
                     queries::explain_outage(&mut observed);
                     self.check_gates(&mut observed, now).await;
-                    let subjects = queries::machines_to_examine(&observed);
-                    observed.examinations = self.examine(&observed, &subjects, false).await;
+                    let changed = queries::machines_to_examine(&observed);
+                    let new = queries::nodes_to_test(&observed, &changed);
+                    let found = self
+                        .examine(&observed, &[&changed[..], &new].concat(), false)
+                        .await;
+                    (observed.pod_tests, observed.examinations) = found
+                        .into_iter()
+                        .partition(|(name, _)| new.iter().any(|it| it.machine == *name));
                     self.check_for_new_kubeconfig(&mut observed, now).await;
                 }
                 KubeconfigState::Missing(None) => {

@@ -96,6 +96,27 @@ pub async fn undo_a_rotation(cluster: &mut Cluster<'_>) -> Result<()> {
     Ok(())
 }
 
+/// A token in the Nix store is replaced by a mount, until the next system has the right one.
+pub async fn undo_a_rotation_in_the_store(cluster: &mut Cluster<'_>) -> Result<()> {
+    let verify = "! grep join-token /proc/self/mountinfo && nix-store --verify --check-contents";
+    cluster.patch(json!({"secretDelivery": "Flake"})).await?;
+    cluster.settle("the token is in the store").await?;
+    back_up(cluster, "old-token").await?;
+    for command in [&["rotate-token", "home", "--yes"][..], &RESTORE] {
+        let system = cluster.on("cp-01", "readlink /run/current-system")?;
+        cluster.nico(command).await?;
+        cluster
+            .wait_for("the next system", async |_| {
+                cluster.on("cp-01", &format!("[ ! /run/current-system -ef {system} ]"))
+            })
+            .await?;
+        cluster.settle("the token has changed").await?;
+        cluster.on("cp-01", verify)?;
+    }
+    cluster.on("cp-01", "nix-collect-garbage --delete-old")?;
+    cluster.expect("old-token", "old-token-later").await
+}
+
 /// The reset works, but k3s crashes at each ordinary start.
 pub async fn end_a_crash_loop(cluster: &mut Cluster<'_>) -> Result<()> {
     back_up(cluster, "crashed").await?;

@@ -161,6 +161,12 @@ async fn k3s_keeps_a_new_token_in_a_rollback_and_says_that_a_restore_undoes_it()
     Cluster::run(Kind::SingleK3s, &[], k3s::undo_a_rotation).await
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn k3s_leaves_no_mount_in_the_store_after_a_rotation_and_a_restore() -> Result<()> {
+    Cluster::run(Kind::SingleK3s, &[], k3s::undo_a_rotation_in_the_store).await
+}
+
 async fn recover_and_restore(distribution: Distribution) -> Result<()> {
     Cluster::run(Kind::Three(distribution), &["w-01"], async |cluster| {
         steps::recover(cluster).await?;

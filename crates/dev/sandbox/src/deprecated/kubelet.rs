@@ -322,7 +322,8 @@ fn status(options: &KubeletOptions, machine: &Machine, started: Timestamp, now: 
             node_info: Some(NodeSystemInfo {
                 architecture: architecture.clone(),
                 boot_id: machine.boot_id.clone(),
-                container_runtime_version: "sandbox://0".to_owned(),
+                // This kubelet starts no Pods, so NICO must not test that.
+                container_runtime_version: String::new(),
                 kernel_version: machine.kernel.clone(),
                 kube_proxy_version: options.kubelet_version.clone(),
                 kubelet_version: options.kubelet_version.clone(),

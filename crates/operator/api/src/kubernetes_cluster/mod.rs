@@ -7,6 +7,7 @@ mod groups;
 mod history;
 mod maintenance;
 mod notifications;
+mod pod_tests;
 mod protection;
 mod restart;
 mod spec;
@@ -26,6 +27,7 @@ pub use groups::WorkerGroup;
 pub use history::{HistoryEntry, HistoryResult, Rollback, SourceStatus};
 pub use maintenance::{Day, Maintenance, MaintenanceScope, Override, Window};
 pub use notifications::{Provider, ProviderType};
+pub use pod_tests::{PodTest, PodTests};
 pub use protection::PendingRemoval;
 pub use restart::{Before, CertificateStatus, RestartFailure, RestartRequest, RestartStatus};
 pub use spec::{

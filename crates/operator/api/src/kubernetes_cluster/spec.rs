@@ -199,6 +199,11 @@ pub struct KubernetesClusterSpec {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub defragment_etcd: bool,
 
+    /// Whether a host reboots once if NICO cannot log in after its rollback, and its network still differs from before the
+    /// change. With power control, NICO cycles a host that stays silent. A host that may need a passphrase is spared.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reboot_after_lockout: bool,
+
     /// If set, even to `{}`, NICO repairs a node that stays unhealthy: it restarts Kubernetes, reboots, power-cycles, and
     /// finally replaces it with a spare.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -88,6 +88,9 @@ pub struct KubernetesClusterStatus {
     /// Machines whose Node is missing or not Ready.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unhealthy_nodes: Vec<UnhealthyNode>,
+    /// The tests that each node gets once it has joined.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pod_tests: Option<Box<super::PodTests>>,
     /// The cause of a condition with the reason `ClusterUnreachable` or `EtcdQuorumLost`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage: Option<Outage>,

@@ -154,6 +154,11 @@ impl<'a> Facts<'a> {
             .or_else(|| self.text("nixos.noBootFallback").map(Err))
     }
 
+    /// Returns the reason why a boot of the host may need a person.
+    pub fn attended_boot(self) -> Option<&'a str> {
+        self.text("nixos.attendedBoot")
+    }
+
     /// Returns the state of the host's trial boot.
     pub fn trial(self) -> Option<TrialState> {
         TrialState::parse(self.text("nixos.trial")?)

@@ -60,6 +60,9 @@ pub struct NixosConfigurationStatus {
     /// Time at which NICO rebooted the host into a new system. It stays until an apply succeeds or is rolled back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rebooted_at: Option<Time>,
+    /// The activation after which NICO could not log in.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lockout: Option<Box<super::Lockout>>,
     /// systemd units that were failing both before and after the activation, and so caused no
     /// rollback. After a rollback, also the units that did not come back.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

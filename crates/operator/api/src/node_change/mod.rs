@@ -175,6 +175,18 @@ impl NodeChange {
             && !check.has_passed()
     }
 
+    /// Whether the node keeps its Pods during this update or rollback, so that it must not reboot.
+    pub fn skips_drain(&self) -> bool {
+        match self.failure {
+            None => self.health_check.harmless,
+            Some(_) => self
+                .health_check
+                .watch
+                .iter()
+                .any(|it| it.undo == health_check::Undo::Harmless),
+        }
+    }
+
     /// Whether the change has this effect.
     pub fn has(&self, effect: Effect) -> bool {
         self.health_check.effects.contains(&effect)

@@ -5,6 +5,12 @@ use std::time::Duration;
 /// The components of one machine, or the reason why they cannot be read.
 pub type Examination = Result<Vec<Component>, String>;
 
+/// The name of the test that starts a Pod.
+pub const POD_START: &str = "pod-start";
+
+/// Takes its place on a node that has joined, if the API refuses the Pod.
+pub const POD_ADMISSION: &str = "pod-admission";
+
 /// Tells the name of an add-on from that of the node's own Pod of it.
 pub const ON_OTHER_NODES: &str = " on other nodes, revision ";
 

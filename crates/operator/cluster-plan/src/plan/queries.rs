@@ -6,6 +6,7 @@
 mod comparison;
 mod kubeconfig;
 mod lost_kubeconfig;
+mod pod_tests;
 mod substitute;
 
 use std::sync::Arc;
@@ -42,6 +43,7 @@ pub use kubeconfig::{
     KubeconfigQuery, first_kubeconfig, kubeconfig_sources, replacement_kubeconfig,
 };
 pub use lost_kubeconfig::without_kubeconfig;
+pub use pod_tests::nodes_to_test;
 pub use substitute::substitute_api_server;
 
 /// Whether an update, join, removal, restart or disruptive operation is pending or in progress. If so, the controller
@@ -252,6 +254,8 @@ pub struct Subject {
     pub version: String,
     /// What else a change of the machine acts on, if it is a control plane node.
     pub dependents: Option<Dependents>,
+    /// Whether the node has joined, and gets only the Pod tests.
+    pub is_new: bool,
 }
 
 /// The parts of a cluster that a change of one control plane node can break.
@@ -329,6 +333,7 @@ impl Subject {
             dependents: (view.claim == Some(Role::ControlPlane))
                 .then(|| Dependents::of(inventory, machine)),
             machine: machine.clone(),
+            is_new: false,
             version: format!("{spec:?} {boot:?} {restarts}"),
             node,
         }

@@ -4,6 +4,7 @@ mod adoption;
 mod boot;
 mod failures;
 mod outages;
+mod pods;
 mod protection;
 mod renaming;
 mod restore;

@@ -64,6 +64,7 @@ impl World {
         };
         let verdict = match systems(from.as_str()) == systems(to.as_str()) {
             _ if self.is_evaluation_slow => return Comparison::Running,
+            _ if self.is_offline => Verdict::Unknown("cannot fetch nixpkgs".to_owned()),
             true => Verdict::Same(self.unrelated_files),
             false => Verdict::Different(to.clone()),
         };

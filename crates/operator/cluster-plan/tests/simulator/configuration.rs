@@ -71,7 +71,8 @@ pub(crate) fn report(
     status.observed_generation = generation;
     let step = match reason {
         Reason::EvaluationFailed => Some(Step::Evaluate),
-        Reason::RolledBack | Reason::ActivationFailed => Some(Step::Confirm),
+        Reason::BuildFailed => Some(Step::Build),
+        Reason::RolledBack | Reason::NotConfirmed | Reason::ActivationFailed => Some(Step::Confirm),
         _ => None,
     };
     status.last_attempt = step.map(|_| Attempt {
@@ -92,8 +93,11 @@ pub(crate) fn report(
     };
     set(READY, reason == Reason::Applied, reason.as_str());
     set(STALLED, is_stalled, "WaitingForChange");
-    if let Reason::Applied | Reason::Drifted | Reason::RolledBack | Reason::ActivationFailed =
-        reason
+    if let Reason::Applied
+    | Reason::Drifted
+    | Reason::RolledBack
+    | Reason::NotConfirmed
+    | Reason::ActivationFailed = reason
     {
         set(ACTIVATED, reason == Reason::Applied, reason.as_str());
     }

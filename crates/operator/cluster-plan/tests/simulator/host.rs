@@ -71,6 +71,8 @@ pub(crate) struct Host {
     pub(crate) number: usize,
     pub(crate) has_power: bool,
     pub(crate) is_ssh_up: bool,
+    /// The time at which a commit has cut off SSH until the next boot. A worker with an odd number has lost its whole network.
+    pub(crate) locked_out_at: Option<i64>,
     /// A failure of the API server alone, which a restart clears.
     pub(crate) has_api_server_fault: bool,
     pub(crate) system: Option<System>,
@@ -112,6 +114,7 @@ impl Host {
             number,
             has_power: true,
             is_ssh_up: true,
+            locked_out_at: None,
             has_api_server_fault: false,
             system: None,
             data: None,
@@ -135,7 +138,7 @@ impl Host {
     }
 
     pub(crate) fn can_be_reached(&self, now: i64) -> bool {
-        self.has_power && self.is_ssh_up && now >= self.booted_at
+        self.has_power && self.is_ssh_up && self.locked_out_at.is_none() && now >= self.booted_at
     }
 
     /// The host's system, if it belongs to this cluster.
@@ -157,7 +160,9 @@ impl Host {
     /// Whether the units have started, which does not imply that they work.
     pub(crate) fn has_started(&self, now: i64) -> bool {
         let is_set_up = self.system.is_some() && self.join != Join::Waiting;
-        self.has_power && is_set_up && !self.is_stranded && now >= self.up_at
+        let is_cut_off =
+            self.locked_out_at.is_some() && !self.is_control_plane() && self.number % 2 == 1;
+        self.has_power && is_set_up && !is_cut_off && !self.is_stranded && now >= self.up_at
     }
 
     pub(crate) fn kubelet_works(&self, now: i64) -> bool {
@@ -242,6 +247,7 @@ impl Host {
         }
         self.restart(now);
         self.boots += 1;
+        self.locked_out_at = None;
         self.booted_at = now + BOOT - RESTART;
         self.up_at = now + BOOT;
         self.has_containers = false;

@@ -94,6 +94,14 @@ impl World {
         if retried(&plan.status) > observed.cluster.status.as_ref().and_then(retried) {
             self.add_to_timeline("retry");
         }
+        let last = observed.cluster.status.iter().flat_map(|it| &it.source);
+        if last.zip(&plan.status.source).any(|(old, new)| {
+            old.introduced_by == new.introduced_by
+                && old.commit != new.commit
+                && old.configuration_hash != new.configuration_hash
+        }) {
+            self.add_to_timeline("new members and files");
+        }
         let is_idle = plan.actions.is_empty()
             && self.clusters[number].object.status.as_ref() == Some(&plan.status);
         if !plan.actions.is_empty() {

@@ -4,6 +4,7 @@ mod busy_repository;
 mod credentials;
 mod deletions;
 mod late_failures;
+mod lockouts;
 mod phases;
 mod placement;
 mod rare;

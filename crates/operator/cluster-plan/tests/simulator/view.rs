@@ -233,6 +233,7 @@ impl World {
             just_failed: BTreeSet::new(),
             worker_inspections: BTreeMap::new(),
             examinations: BTreeMap::new(),
+            pod_tests: BTreeMap::new(),
             backups: Vec::from_iter(cluster.backup.clone()),
             restore: None,
             evaluation: FlakeEvaluation::Passed,

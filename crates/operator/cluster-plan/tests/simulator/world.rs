@@ -7,6 +7,7 @@ mod deletions;
 mod effects;
 mod joins;
 mod kubernetes;
+mod lockouts;
 mod machine_controllers;
 mod manual_changes;
 mod operations;
@@ -78,6 +79,8 @@ pub(crate) struct World {
     approved_settings: BTreeSet<(usize, String)>,
     pub(crate) is_git_reachable: bool,
     pub(crate) is_evaluation_slow: bool,
+    /// Whether flake inputs and caches are unreachable, so that no commit can be compared or built.
+    pub(crate) is_offline: bool,
     /// The files that the commits without a change of a system touch.
     pub(crate) unrelated_files: ChangedFiles,
     pub(crate) coverage: Coverage,
@@ -118,6 +121,7 @@ impl World {
             approved_settings: BTreeSet::new(),
             is_git_reachable: true,
             is_evaluation_slow: false,
+            is_offline: false,
             unrelated_files: ChangedFiles::Ignored,
             coverage: Coverage::default(),
             recent_log: VecDeque::new(),

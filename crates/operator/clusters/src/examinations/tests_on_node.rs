@@ -16,7 +16,7 @@ use serde_json::json;
 
 use super::{Sources, limited, pod_network, test_result};
 use crate::naming;
-use crate::observed::components::Component;
+use crate::observed::components::{Component, POD_START};
 use crate::plan::queries::Subject;
 
 const NAMESPACE: &str = "kube-system";
@@ -26,6 +26,7 @@ const PREFIX: &str = "nico-test-";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 const NOT_STARTED: &str = "it has not started a test Pod yet";
+const REFUSED: &str = "the API refuses a test Pod";
 
 /// The reasons of the Events by which a kubelet reports that it cannot create the sandbox of a Pod.
 pub(crate) const SANDBOX_FAILURES: [&str; 3] = [
@@ -59,9 +60,15 @@ impl Tests {
         self.start.as_ref().is_err_and(|cause| cause == NOT_STARTED)
     }
 
+    pub(super) fn is_refused(&self) -> bool {
+        self.start
+            .as_ref()
+            .is_err_and(|cause| cause.starts_with(REFUSED))
+    }
+
     pub(super) fn components(&self) -> Vec<Component> {
         let tests = [
-            ("pod-start", Some(&self.start)),
+            (POD_START, Some(&self.start)),
             ("pod-network", self.network.as_ref()),
             ("kubelet-api", self.kubelet.as_ref()),
         ];
@@ -140,10 +147,7 @@ async fn start(
             .await
         {
             Ok(_) => Ok(Err(NOT_STARTED.to_owned())),
-            Err(kube::Error::Api(status)) => Ok(Err(format!(
-                "the API refuses a test Pod: {}",
-                status.message
-            ))),
+            Err(kube::Error::Api(status)) => Ok(Err(format!("{REFUSED}: {}", status.message))),
             Err(error) => Err(error),
         };
     };
@@ -182,6 +186,8 @@ async fn get(client: &Client, path: &str) -> Outcome {
         .map_err(|error| chain(&error))?;
     match tokio::time::timeout(CONNECT_TIMEOUT, client.request_text(request)).await {
         Ok(Ok(_)) => Ok(()),
+        // The kubelet has responded, or the API server has no proxy that could fail.
+        Ok(Err(kube::Error::Api(status))) if status.code == 404 => Ok(()),
         Ok(Err(kube::Error::Api(status))) => Err(status.message.trim().to_owned()),
         Ok(Err(error)) => Err(chain(&error)),
         Err(_) => Err(format!(

@@ -8,6 +8,8 @@ mod etcd;
 mod failures;
 mod grouping;
 mod hosts;
+mod lockouts;
+mod pods;
 mod protection;
 mod ranking;
 mod remediation;

@@ -3,7 +3,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use nico_api::kubernetes_cluster::conditions::NODES_HEALTHY;
-use nico_api::kubernetes_cluster::{BlockerStatus, Change, KubernetesClusterStatus};
+use nico_api::kubernetes_cluster::{BlockerStatus, Change, KubernetesClusterStatus, NodeProblem};
 use nico_api::machine::conditions::REACHABLE;
 use nico_api::nixos_configuration::conditions::READY;
 use nico_api::node_change::NodeChange;
@@ -205,7 +205,11 @@ fn state_of(inputs: &MachineInputs<'_>) -> (MachineState, Option<Time>) {
             MachineState::Unknown
         }
         ConfigurationState::Applied if is_ready => MachineState::Ready,
-        ConfigurationState::Applied if join_blocker(inputs).is_some() => MachineState::Joining,
+        ConfigurationState::Applied
+            if join_blocker(inputs).is_some() || awaits_first_node(inputs) =>
+        {
+            MachineState::Joining
+        }
         ConfigurationState::Applied => {
             let unreachable_condition = inputs.machine.and_then(unreachable);
             let since =
@@ -233,6 +237,19 @@ fn is_known_down(inputs: &MachineInputs<'_>) -> bool {
 fn join_blocker<'a>(inputs: &MachineInputs<'a>) -> Option<&'a BlockerStatus> {
     let mut blockers = inputs.cluster.blockers.iter();
     blockers.find(|it| it.change == Change::Join && it.machine.as_deref() == Some(inputs.name))
+}
+
+/// Whether a worker of a new cluster has not been seen with a Node.
+fn awaits_first_node(inputs: &MachineInputs<'_>) -> bool {
+    let cluster = inputs.cluster;
+    let mut unhealthy = cluster.unhealthy_nodes.iter();
+    cluster.revision.is_none()
+        && cluster
+            .selected_data_plane_machines
+            .iter()
+            .any(|it| it == inputs.name)
+        && (cluster.kubeconfig_secret.is_none()
+            || unhealthy.any(|it| it.machine == inputs.name && it.cause == NodeProblem::Missing))
 }
 
 fn has_no_node(inputs: &MachineInputs<'_>) -> bool {

@@ -112,6 +112,7 @@ pub async fn without_secrets(
         just_failed: BTreeSet::new(),
         worker_inspections: BTreeMap::new(),
         examinations: BTreeMap::new(),
+        pod_tests: BTreeMap::new(),
         backups: vec![],
         restore: None,
         comparison: crate::observed::Comparison::Unavailable,

@@ -125,7 +125,12 @@ use_token() {
   [ "${current##*::server:}" != "${1##*::server:}" ] || return 0
   [ -e "$state/old-token" ] || printf %s "$current" >"$state/old-token"
   case ${file#"$root"} in
-  /nix/store/*) printf %s "${1##*::server:}" >"$state/token" && mount --bind "$state/token" "$file" ;;
+  /nix/store/*)
+    # That rollout removes the mount. Below an earlier one, the file may have this token already.
+    while umount --lazy "$file" 2>/dev/null; do current=$(cat "$file"); done
+    [ "${current##*::server:}" = "${1##*::server:}" ] ||
+      { printf %s "${1##*::server:}" >"$state/token" && mount --bind "$state/token" "$file"; }
+    ;;
   *) printf %s "${1##*::server:}" >"$file" ;;
   esac || fail "cannot replace the join token in ${file#"$root"}"
 }

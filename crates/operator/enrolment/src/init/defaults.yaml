@@ -6,6 +6,8 @@
   secretDelivery: Host
   # NICO's private SSH key stays in the management cluster.
   deliverSshKey: false
+  # A host that a commit has cut off reboots once, if its rollback does not restore its network.
+  rebootAfterLockout: true
   # etcd is defragmented when that frees enough space.
   defragmentEtcd: true
   # A new Node takes no Pods until it has the labels and taints of its Machine.

@@ -7,6 +7,7 @@ mod canal;
 mod domains;
 mod findings;
 mod names;
+mod persistence;
 mod remote;
 mod systems;
 
@@ -69,6 +70,13 @@ pub async fn check(
         report(Finding::Warning(
             "a prune, `kubectl apply --force` or a wrong edit would remove machines without a question; add \
              `deletionProtection: true` to the cluster's spec".to_owned(),
+        ));
+    }
+    if !cluster.spec.reboot_after_lockout {
+        report(Finding::Warning(
+            "a firewall rule or a bridge that locks NICO out can survive its rollback; add \
+             `rebootAfterLockout: true` to the cluster's spec"
+                .to_owned(),
         ));
     }
     if cluster.spec.flux.is_some() {

@@ -15,8 +15,8 @@ use nico_cluster_plan::plan::installation::{self, Installation};
 use nico_evaluation::{Evaluator, Flake, Request};
 use tokio::sync::Semaphore;
 
-use super::Finding;
 use super::findings::{Member, Outcome, System};
+use super::{Finding, persistence};
 use crate::error::Error;
 use crate::fleet::Fleet;
 
@@ -47,6 +47,8 @@ pub(super) async fn check(
         }
     };
     let (connections, mut evaluations) = (&Semaphore::new(CONCURRENCY), BTreeMap::new());
+    let paths = crate::init::distribution_of(directory, None)?.persistent_paths();
+    let script = &format!("{}{}", nico_boot::SCRIPT, persistence::script(&paths));
     let mut checks = FuturesOrdered::new();
     for machine in machines {
         let (name, installation) = (machine.name_any(), installation(mode, machine));
@@ -81,22 +83,29 @@ pub(super) async fn check(
         checks.push_back(async move {
             let host = async {
                 if installation != Installation::OntoNixos {
-                    return Ok(Facts::default());
+                    return Ok(String::new());
                 }
                 let _connection = connections.acquire().await;
-                let output = fleet.run(machine, nico_boot::SCRIPT).await;
-                output
-                    .map(|it| Facts::parse(&it))
+                fleet
+                    .run(machine, script)
+                    .await
                     .map_err(|it| it.to_string())
             };
-            let (host, systems) = join(host, join_all(systems)).await;
-            Member {
+            let (output, systems) = join(host, join_all(systems)).await;
+            let host = output.clone().map(|it| Facts::parse(&it));
+            let in_memory = host
+                .iter()
+                .zip(&output)
+                .find_map(|(facts, output)| persistence::finding(&name, facts, output));
+            let mut findings = Member {
                 machine,
                 keys,
                 installation,
                 host,
             }
-            .findings(&systems)
+            .findings(&systems);
+            findings.extend(in_memory);
+            findings
         });
     }
     while let Some(findings) = checks.next().await {

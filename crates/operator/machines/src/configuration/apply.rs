@@ -14,6 +14,7 @@ mod copying;
 mod evaluating;
 mod installing;
 mod locking;
+mod lockout;
 pub(super) mod logs;
 mod reporting;
 pub(super) mod reset;
@@ -164,6 +165,7 @@ impl<'a> Run<'a> {
         if self.attempt.only_records() {
             return self.record_commit().await;
         }
+        self.end_lockout().await;
         let system = match self.resumed_system().await {
             Some(system) => system,
             None => match Box::pin(self.deliver()).await? {
@@ -362,6 +364,9 @@ impl<'a> Run<'a> {
         if let Some(advice) = host_errors::advice(reason) {
             message = format!("{message}\n{advice}");
         }
+        if let Some(advice) = self.note_lockout(error) {
+            message = format!("{message}\n{advice}");
+        }
         let is_rolled_back = matches!(error, StepError::RolledBack(_));
         let failure = Failure {
             reason,
@@ -397,13 +402,14 @@ impl<'a> Run<'a> {
         Ok(ApplyError::Failed(failure))
     }
 
-    /// Returns whether a retry would only do harm: a boot has failed, the host has rolled back too often, or
+    /// Returns whether a retry would only do harm: a boot has failed or was needed, the host has rolled back too often, or
     /// rollback is disabled and the desired system is running with failed units. A failure caused by
     /// the host itself, such as a full disk, is never permanent.
     fn is_permanent_failure(&self, error: &StepError) -> bool {
         let (record, is_exhausted) = match error {
             StepError::RolledBack(record) | StepError::NotActivated(record)
-                if matches!(record.cause, Some(Cause::NotBooted | Cause::UnitsAfterBoot)) =>
+                if matches!(record.cause, Some(Cause::NotBooted | Cause::UnitsAfterBoot))
+                    || record.leftovers.is_some() =>
             {
                 return true;
             }

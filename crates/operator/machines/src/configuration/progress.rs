@@ -16,7 +16,7 @@ use nico_api::nixos_configuration::conditions::{
     ACTIVATED, BUILT, COPIED, EVALUATED, READY, SOURCE_READY, STALLED,
 };
 use nico_api::nixos_configuration::{
-    Attempt, Outcome, Reboot, StagedReset, StagedSystem, Step, Trial,
+    Attempt, Lockout, Outcome, Reboot, StagedReset, StagedSystem, Step, Trial,
 };
 use nico_api::reason::ConfigurationReason;
 use nico_runtime::category::Category;
@@ -257,6 +257,11 @@ impl Progress {
         }));
     }
 
+    /// Records the activation after which NICO could not log in, or that there is none.
+    pub(super) fn set_lockout(&mut self, lockout: Option<Lockout>) {
+        self.status.lockout = lockout.map(Box::new);
+    }
+
     /// Records the state of the reset system.
     pub(super) fn set_reset(&mut self, reset: StagedReset) {
         self.status.reset = Some(reset);
@@ -348,6 +353,7 @@ impl Progress {
 
     fn end_attempt(&mut self, now: Timestamp) {
         self.status.rebooted_at = None;
+        self.status.lockout.take_if(|it| it.rollback.is_none());
         if let Some(attempt) = &mut self.status.last_attempt {
             attempt.step = Some(Step::Record);
             attempt.finished_at = Some(Time(now));

@@ -115,6 +115,7 @@ fact nixos.currentSystem "$(resolved /run/current-system)"
 if [ -e /run/booted-system ] && [ -w /nix/var/nix/profiles ]; then
     if find_loader; then fact nixos.bootFallback "$loader"; else fact nixos.noBootFallback "$unprotected"; fi
     fact nixos.trial "$(trial_state)"
+    fact nixos.attendedBoot "$(attended_boot)"
 fi
 
 { df -Pkl || df -Pk; } | awk 'NR > 1 && ($1 ~ /^\// || $6 == "/") && !seen[$6]++ { print $1, $2, $3, $6 }' |
@@ -127,7 +128,8 @@ for disk in /sys/block/*; do
     case $name in
         loop* | ram* | zram* | dm-* | md* | sr* | fd*) continue ;;
     esac
-    [ -r "$disk/size" ] || continue
+    # Each path to an NVMe disk is a hidden device.
+    [ -r "$disk/size" ] && [ "$(content "$disk/hidden")" != 1 ] || continue
     row disk "$name" "$(content "$disk/size")" "$(content "$disk/queue/rotational")" \
         "$(content "$disk/device/model")" "$(content "$disk/device/serial")"
 done | sed 64q

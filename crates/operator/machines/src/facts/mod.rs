@@ -78,6 +78,7 @@ const FACTS: &[(&str, Kind)] = &[
     ("nixos.currentSystem", Kind::Text),
     ("nixos.bootFallback", Kind::Text),
     ("nixos.noBootFallback", Kind::Text),
+    ("nixos.attendedBoot", Kind::Text),
     ("nixos.trial", Kind::Text),
     ("security.apparmor", Kind::Boolean),
     ("security.selinux", Kind::Text),

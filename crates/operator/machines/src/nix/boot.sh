@@ -6,11 +6,12 @@ unbooted=/var/lib/nio/unbooted
 booted_profile=/nix/var/nix/profiles/system-profiles/nico_booted
 
 # usage: has_other_kernel SYSTEM [OTHER]
-# Whether a system has another kernel, initrd or command line than the other one, by default the booted one.
+# Whether a system has another kernel, initrd or command line than the other one, by default the booted one. The systems
+# of a container have none of these.
 has_other_kernel() {
   set -- "$1" "${2:-/run/booted-system}"
   for part in kernel initrd kernel-modules; do
-    [ "$(readlink -f "$1/$part")" = "$(readlink -f "$2/$part")" ] || return 0
+    [ "$(readlink -e "$1/$part")" = "$(readlink -e "$2/$part")" ] || return 0
   done
   [ "$(cat "$1/kernel-params")" != "$(cat "$2/kernel-params")" ]
 } 2>/dev/null
@@ -69,7 +70,7 @@ note_unbooted() (
 accept_fallback() {
   failed=$(readlink "$profile")
   failed=${failed##*system-}
-  before_profile=$1 cause=$2 no_check=1 boot_seconds=0
+  before_profile=$1 before_fallback='' cause=$2 no_check=1 boot_seconds=0
   mkdir -p "$boot_roots" && ln -sfn "$system" "$boot_roots/${system##*/}"
   if run_logged nix-env -p "$profile" --set "$before_profile"; then
     run_logged nix-env -p "$profile" --delete-generations "${failed%-link}"

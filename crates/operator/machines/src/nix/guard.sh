@@ -1,7 +1,7 @@
 # The guard of a host: changes it once for each attempt, and undoes what nobody confirms.
 #
 # usage: inspect          what the host runs, one fact a line
-#        start ATTEMPT SYSTEM ACTION ROLLBACK SECONDS LIMIT FILES [DEADLINE WATCH RETURN TRIAL]
+#        start ATTEMPT SYSTEM ACTION ROLLBACK SECONDS LIMIT FILES [DEADLINE WATCH RETURN TRIAL REBOOT]
 #                         changes the host; waits until it waits for a confirmation, or is done
 #        confirm ATTEMPT  keeps the change; waits until it is kept or undone
 #        forget ATTEMPT   removes the record of a change that has ended
@@ -11,6 +11,9 @@
 #        judge BOOT VERDICT
 #                         ends the trial of the system that has booted
 #        deadline         does that in NICO's absence
+#        login            like inspect, over a new connection; ends the wait of lockout.sh
+#        await_login ATTEMPT SECONDS
+#                         that wait
 #        outdate …, keep_token …
 #                         prepare a change; see token.sh
 #        run STARTER …    the process that stays, with the arguments of `start`
@@ -20,7 +23,7 @@
 # the system, below /var/lib/nio, or empty when the files stay as they are. DEADLINE replaces LIMIT
 # for the switch to SYSTEM. WATCH is the number of seconds for which the services that it starts are
 # watched. RETURN is yes if SYSTEM ran before the current one, whose update has failed. TRIAL is the
-# number of seconds for a trial boot, or 0 for none.
+# number of seconds for a trial boot, or 0 for none. REBOOT is yes if a lock-out may end with a reboot.
 #
 # With ROLLBACK=yes the new system is first made to run only (`test`). Profile and boot entry
 # follow when it is confirmed, so that a host which is rebooted before that comes up as it was.
@@ -56,7 +59,21 @@ shown_files=/var/lib/nio/files
 
 busy=75 refused=74 not_started=71
 others_seconds=300
-no_check='' logged=0 untried=''
+
+# All variables that functions share, for every entry point. An unset one would end the script halfway.
+init_state() {
+  clear_record
+  # The request.
+  seconds=0 limit=600 deadline=600 watch=0 is_return=no may_reboot=no
+  # The last run of switch-to-configuration.
+  no_check='' logged=0 result=0 began=0 failure=''
+  # The units before the change.
+  ailing='' suspect='' jobs_before=''
+  # The boot loader.
+  loader='' loader_directory='' unprotected='' fallback=''
+  # The wait for another process.
+  turns=0 is_listening=''
+}
 
 # deploy-rs sets the profile to a directory of links to the files of the system.
 profile_system() {
@@ -87,6 +104,7 @@ report() {
   fi
   [ ! -L "$shown_files" ] || echo "files=$(readlink "$shown_files")"
   ! is_guarded || echo guard=running
+  [ ! -d "$lockout" ] || echo login=awaited
   ! is_booting || echo booting=yes
   [ -z "$(outdated_token_readers)" ] || echo token=outdated
   ! has_failed "$(readlink -f "$running")" || echo failed=yes
@@ -127,6 +145,7 @@ switch_to() {
     if [ "$rollback/$2" = yes/test ] && [ -z "$cause" ]; then
       remember_system
       remember_units
+      remember_network
     fi
   done
 }
@@ -180,9 +199,16 @@ restore_profile() {
 
 restore_boot_default() {
   unrestored=''
-  # The earlier system may be waiting for its own trial.
   case $(trial_phase) in armed | running) ;; *) boot_seconds=0 ;; esac
-  install_boot_default "$before_profile" && return
+  if [ -z "$before_fallback" ]; then
+    install_boot_default "$before_profile" && return
+  else
+    # The earlier system waits for its own trial, or has failed it.
+    fallback=$before_fallback
+    [ "${boot_seconds:-0}" != 0 ] && find_loader && begin_trial "$before_profile" && return
+    keep_in_menu "$fallback_profile" "$fallback"
+    switch_to "$fallback" boot && return
+  fi
   unrestored=$(tail -c "+$((logged + 1))" "$lock/log" | grep . | tail -n 1)
   unrestored=${unrestored:-exit code $result}
 }
@@ -253,6 +279,7 @@ activate() {
   late=''
   wait_for_boot || late=yes
   remember_units
+  remember_network
   began=$(seconds_since_boot)
   step_limit=$limit limit=$deadline
   switch_with_token "$system" "$1"
@@ -303,6 +330,7 @@ inhibitors() {
 # Ends with a record only when there is something to tell.
 finish() {
   note_unbooted
+  unmount_tokens
   is_for_next_boot || rm -f "$failures"
   if [ -n "$status$failing$deferred$untried" ]; then save kept; else remove_record; fi
 }
@@ -346,6 +374,7 @@ remember_system() {
   before=$(readlink -f "$running") && [ -e "$running" ] || before=''
   before_profile=$(readlink -f "$profile") && [ -e "$profile" ] || before_profile=''
   before_link=$(readlink "$profile" 2>/dev/null)
+  before_fallback=$([ -z "$(trial_state)" ] || readlink -e "$fallback_profile")
   use_programs_of_before
   save activating && { [ -z "$before" ] || ln -sfn "$before" "$gc_root"; }
 }
@@ -354,12 +383,14 @@ change() {
   [ -n "$(trial_state)" ] || end_trial
   boot=$(boot_id) untried=''
   files_before=$(readlink "$shown_files" 2>/dev/null)
-  cause='' status='' deferred='' failing='' broken='' stays='' failure='' script='' lost='' unrestored=''
+  cause='' status='' deferred='' failing='' broken='' stays='' failure='' script='' lost='' unrestored='' leftovers=''
   rm -f "$lock/log" "$lock/said" "$lock/active"
+  rm -rf "$lockout" "$lock/network"
   {
     remember_system && { [ -z "$files" ] || show_files "$files"; }
   } 2>"$lock/refused" || return
   rm "$lock/refused"
+  unmount_tokens
   # A change of the inhibitors needs a reboot in either direction.
   no_check=''
   [ "$is_return" != yes ] || [ "$(inhibitors "$before")" != "$(inhibitors "$system")" ] || no_check=1
@@ -439,8 +470,9 @@ run() {
   recover
   if [ "$attempt" != "$2" ]; then
     attempt=$2 system=$3 action=$4 rollback=$5 seconds=$6 files=$8
-    deadline=${9:-$limit} watch=${10:-0} is_return=${11:-no} boot_seconds=${12:-0}
+    deadline=${9:-$limit} watch=${10:-0} is_return=${11:-no} boot_seconds=${12:-0} may_reboot=${13:-no}
     if [ "$action" = booted ]; then check_boot; else change; fi
+    expect_login
   fi
   if [ -e "$lock/refused" ]; then
     # Nothing was changed. Whoever started this reads why, and cleans up.
@@ -450,18 +482,21 @@ run() {
 }
 
 # Starts the process that stays, out of reach of the end of this session.
+# usage: launch DIRECTORY DESCRIPTION ARGUMENT...
 launch() {
-  shell=$(command -v sh)
+  name=nio-${1##*/} description=$2 program=$1/guard
+  shift 2
+  set -- "$(command -v sh)" "$program" "$@"
   if [ -d /run/systemd/system ] && command -v systemd-run >/dev/null 2>&1 &&
-    systemd-run --quiet --collect --no-ask-password --unit=nio-activation \
-      --description='Activation of a NixOS configuration, undone unless confirmed' \
-      --property=TimeoutStopSec=5 "$shell" "$lock/guard" run "$@" </dev/null >/dev/null 2>&1; then
+    systemd-run --quiet --collect --no-ask-password --unit="$name" \
+      --description="$description" \
+      --property=TimeoutStopSec=5 "$@" </dev/null >/dev/null 2>&1; then
     return
   fi
   if command -v setsid >/dev/null 2>&1; then
-    setsid "$shell" "$lock/guard" run "$@" </dev/null >/dev/null 2>&1 &
+    setsid "$@" </dev/null >/dev/null 2>&1 &
   else
-    nohup "$shell" "$lock/guard" run "$@" </dev/null >/dev/null 2>&1 &
+    nohup "$@" </dev/null >/dev/null 2>&1 &
   fi
 }
 
@@ -511,7 +546,7 @@ start() {
   }
   me=$(holder)
   mkfifo "$lock/progress" "$lock/confirmation" 2>/dev/null
-  launch "$me" "$@"
+  launch "$lock" 'Activation of a NixOS configuration, undone unless confirmed' run "$me" "$@"
   listen progress
   end=$(($(seconds_since_boot) + 30))
   while [ "$(holder)" = "$me" ]; do
@@ -539,13 +574,15 @@ confirm() {
   report
 }
 
+init_state
 case ${1-} in
-inspect)
+inspect | login)
+  [ "$1" = inspect ] || end_lockout
   note_login
   report
   ;;
 judge) ("$@") && report ;;
-start | confirm | run | deadline | outdate | keep_token) "$@" ;;
+start | confirm | run | deadline | await_login | outdate | keep_token) "$@" ;;
 booted)
   if load && [ "$state" = kept ]; then remove_record; fi
   start "$2" "$3" booted "$4" 0 "$5" '' "$5" "$6"

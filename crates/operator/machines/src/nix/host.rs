@@ -8,6 +8,8 @@
 
 pub(crate) mod cluster;
 #[cfg(test)]
+mod guard_tests;
+#[cfg(test)]
 mod loader_tests;
 pub mod space;
 mod state;
@@ -32,6 +34,7 @@ const GUARD: &str = concat!(
     include_str!("boot.sh"),
     include_str!("loader.sh"),
     include_str!("trial.sh"),
+    include_str!("lockout.sh"),
     include_str!("guard.sh")
 );
 
@@ -140,6 +143,8 @@ pub struct Activation<'a> {
     pub is_rollback: bool,
     /// Time that a trial boot may take. Zero disables it.
     pub boot_timeout: Duration,
+    /// Whether a lock-out that survives the rollback may end with a reboot.
+    pub reboots_after_lockout: bool,
     /// The directory of delivered files to activate with the system, relative to `/var/lib/nio`.
     /// The link `/var/lib/nio/files` points to this directory unless the activation is rolled back.
     /// `None` keeps the current files.
@@ -159,6 +164,21 @@ pub async fn inspect(session: &Session) -> Result<HostState, HostError> {
         &arguments,
         COMMAND_TIMEOUT,
         &redactor,
+    )
+    .await
+}
+
+/// Tells a host that NICO can log in, and reads its state. `session` must be new.
+pub(crate) async fn report_login(
+    session: &Session,
+    redactor: &Redactor,
+) -> Result<HostState, HostError> {
+    run_and_parse(
+        session,
+        "report the login",
+        &["login"],
+        COMMAND_TIMEOUT,
+        redactor,
     )
     .await
 }
@@ -257,6 +277,11 @@ pub async fn activate(
         &activation.min_healthy_time.as_secs().to_string(),
         if activation.is_rollback { "yes" } else { "no" },
         &activation.boot_timeout.as_secs().to_string(),
+        if activation.reboots_after_lockout {
+            "yes"
+        } else {
+            "no"
+        },
     ];
     let timeout = activation.timeout * 2 + activation.min_healthy_time + GUARD_ALLOWANCE;
     let task = "activate the system";

@@ -13,7 +13,6 @@ seconds_since_boot() {
 }
 
 # Often while it is likely to be over soon, and rarely later.
-turns=0
 pause() {
   turns=$((turns + 1))
   if [ "$turns" -lt 60 ]; then nap=0.05; else nap=0.3; fi
@@ -96,7 +95,7 @@ acquire() {
 
 release() {
   rm -f "$gc_root"
-  [ "$(readlink "$built_root")" != "${system-}" ] || rm -f "$built_root"
+  [ "$(readlink "$built_root")" != "$system" ] || rm -f "$built_root"
   listen progress
   rm -rf "$lock"
   rmdir "${lock%/*}" 2>/dev/null
@@ -110,15 +109,20 @@ remove_record() {
   rmdir "${directory%/*}" 2>/dev/null || true
 }
 
+record_fields='attempt system action rollback boot before before_link before_profile files files_before state cause status'
+record_fields="$record_fields deferred failing broken stays script lost unrestored boot_seconds untried leftovers before_fallback"
+
+clear_record() {
+  for name in $record_fields; do eval "$name="; done
+}
+
 # Writes the record, as a whole and so that a power cut does not take it away.
 save() {
   state=$1
   directory=${record%/*}
   (umask 022 && mkdir -p "${directory%/*}") && mkdir -p "$directory" || return
   {
-    for name in attempt system action rollback boot before before_link before_profile \
-      files files_before state cause status deferred failing broken stays script lost unrestored \
-      boot_seconds untried; do
+    for name in $record_fields; do
       eval "printf '%s=%s\n' $name \"\$$name\""
     done
     if [ -e "$lock/said" ]; then
@@ -132,21 +136,11 @@ save() {
 
 # Reads the record into variables. Fails when there is none.
 load() {
-  attempt='' system='' action='' rollback='' boot='' before='' before_link='' before_profile=''
-  files='' files_before='' state='' cause='' status='' deferred='' failing='' broken='' stays=''
-  script='' lost='' unrestored='' boot_seconds='' untried=''
+  clear_record
   [ -r "$record" ] || return 1
   while IFS= read -r line; do
-    case $line in
-    said=*) ;;
-    attempt=* | system=* | action=* | rollback=* | boot=* | before=* | before_link=* | \
-      before_profile=* | files=* | files_before=* | state=* | cause=* | status=* | \
-      deferred=* | failing=* | broken=* | stays=* | script=* | lost=* | unrestored=* | \
-      boot_seconds=* | untried=*)
-      value=${line#*=}
-      eval "${line%%=*}=\$value"
-      ;;
-    esac
+    value=${line#*=}
+    ! contains "$record_fields" "${line%%=*}" || eval "${line%%=*}=\$value"
   done <"$record"
 }
 

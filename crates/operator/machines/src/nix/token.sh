@@ -57,6 +57,16 @@ keep_token() {
   fi
 }
 
+# Removes the mounts of `keep_token` and of a restore, unless the running system needs them. Nix can neither verify nor delete such a path.
+unmount_tokens() {
+  grep -E ' /nix/store/[^ ]*join-token |/nico-restore/token' /proc/self/mountinfo | while read -r _ _ _ _ target _; do
+    name=${target#/nix/store/}
+    [ "$name" != "$target" ] || continue
+    closure=$(nix-store --query --requisites "$running") || continue
+    case $closure in *"${name%%/*}"*) ;; *) umount --lazy "$target" ;; esac
+  done
+}
+
 # Prints the file from which a system reads a token that was delivered with its flake.
 token_in_store() {
   grep -ohsE '/nix/store/[^ ]*join-token' "$1"/etc/systemd/system/k3s.service "$1"/etc/systemd/system/rke2-*.service | sed 1q

@@ -41,8 +41,8 @@ trial_parameters() {
 }
 
 kubernetes_units() {
-  echo "$etcd_layouts" | cut -d ' ' -f 2-
-  sed 's/\.service//g' "$1/etc/nico/kubernetes/units" 2>/dev/null
+  echo "$etcd_layouts" | cut -d ' ' -f 2- || return
+  [ ! -e "$1/etc/nico/kubernetes/units" ] || sed 's/\.service//g' "$1/etc/nico/kubernetes/units"
 }
 
 # Prints the parts of a system that decide the format of Kubernetes' data.
@@ -55,17 +55,30 @@ share_data() {
   [ "$(data_versions "$1")" = "$(data_versions "$2")" ]
 }
 
+# usage: sign NAME CODES COMMAND...
+# Prints NAME if the command succeeds, and "no NAME" if it exits with one of the CODES. Any other error proves nothing.
+sign() {
+  name=$1 codes=$2
+  shift 2
+  if "$@" >/dev/null; then echo "$name"; elif contains "$codes" $?; then echo "no $name"; fi
+}
+
 # Prints what a host can tell by itself about whether it is of use.
 signs_of_life() {
-  ! ip -brief address show scope global | grep -qE ' (UP|UNKNOWN) +[^ ]' || echo 'an address'
-  routes=$({ ip -4 route show default && ip -6 route show default; } | grep -v linkdown)
-  [ -z "$routes" ] || echo 'a default route'
-  gateway=$(echo "$routes" | sed -n '1s/.* via \([^ ]*\).*/\1/p')
-  [ -z "$gateway" ] || ! ping -c 1 -w 3 "$gateway" >/dev/null || echo 'a response from its gateway'
-  ! systemctl --quiet is-active sshd.service sshd.socket || echo 'an SSH server'
-  # shellcheck disable=SC2046
-  ! systemctl --quiet is-active $(kubernetes_units "$running") || echo 'a running Kubernetes'
+  addresses=$(ip -brief address show scope global) && echo "$addresses" | sign 'an address' 1 grep -E ' (UP|UNKNOWN) +[^ ]'
+  routes=$(ip -4 route show default && ip -6 route show default) && {
+    printf %s "$routes" | sign 'a default route' 1 grep -v linkdown
+    gateway=$(echo "$routes" | sed -n '/linkdown/d; s/.* via \([^ ]*\).*/\1/p; q') &&
+      sign 'a response from its gateway' 1 responds "$gateway"
+  }
+  sign 'an SSH server' '3 4' systemctl is-active sshd.service sshd.socket
+  # shellcheck disable=SC2086
+  units=$(kubernetes_units "$running") && sign 'a running Kubernetes' '3 4' systemctl is-active $units
 } 2>/dev/null
+
+responds() {
+  [ -n "$1" ] && ping -c 1 -w 3 "$1"
+}
 
 # Prints the newest system whose kernel is known to work.
 known_good() {
@@ -109,7 +122,7 @@ begin_trial() {
   rm -rf "$trial" && mkdir -p "$trial" && cp "$lock/guard" "$trial" || return
   echo "$1" | tee "$trial/entry" >"$trial/system"
   echo "$boot_seconds" >"$trial/seconds"
-  signs_of_life >"$trial/signs"
+  signs_of_life | grep -v '^no ' >"$trial/signs"
   (cd /proc/sys/kernel && grep -s '' panic panic_on_oops softlockup_panic hardlockup_panic) >"$trial/sysctl"
   boot_id >"$trial/boot" && sync -f "$trial" && select_once "$1" "$parameters"
 }
@@ -140,7 +153,7 @@ note_requested_reboot() {
 }
 
 keep_trial() {
-  limit=600 no_check=1
+  no_check=1
   keep_in_menu "$booted_profile" "$(cat "$trial/entry")" && switch_to "$(cat "$trial/system")" boot && end_trial || return
   forget_unbooted
   sync -f /nix/var
@@ -171,7 +184,6 @@ judge() {
   acquire || exit "$busy"
   trap release EXIT
   [ "$(trial_state)/$(boot_id)" = "running/$1" ] || return 0
-  broken='' watch=0
   [ "$2" != check ] || compare_booted_units
   if [ "$2" = fail ]; then
     fall_back 'its Node did not become healthy'
@@ -183,24 +195,41 @@ judge() {
   fi
 }
 
-# Runs from the trial's timer. Any exit code but 0 resets the host.
+# Runs from the trial's timer, which repeats it. Any exit code but 0 resets the host, so no error of this script may cause one.
 deadline() {
-  acquire || return 0
+  fallen_back=99
+  (judge_alone)
+  [ $? != "$fallen_back" ]
+}
+
+judge_alone() {
+  acquire || return
   trap release EXIT
   [ "$(trial_state)" = running ] || { : >"$trial_ended" && return; }
-  # The time in the initrd does not count.
-  started=$(($(systemctl show --property=UserspaceTimestampMonotonic --value) / 1000000))
-  seconds=$(cat "$trial/seconds")
-  [ "$(seconds_since_boot)" -ge "$(cat "$trial/until" 2>/dev/null || echo $((started + seconds)))" ] || return 0
-  signs_of_life >"$lock/signs"
-  missing=$(grep -vxF -f "$lock/signs" "$trial/signs" | sed 1q)
-  [ ! -e "$trial/requested" ] || missing=${missing:-a login of NICO}
+  read -r seconds <"$trial/seconds" || return
+  if [ -s "$trial/until" ]; then
+    read -r end <"$trial/until"
+  else
+    # The time in the initrd does not count.
+    started=$(systemctl show --property=UserspaceTimestampMonotonic --value) || return
+    end=$((started / 1000000 + seconds))
+  fi
+  [ "$(seconds_since_boot)" -ge "$end" ] || return
+  signs=$(signs_of_life) missing='' is_certain=yes
+  while read -r expected; do
+    case $signs in
+    *"no $expected"*) missing=${missing:-$expected} ;;
+    *"$expected"*) ;;
+    *) is_certain='' ;;
+    esac
+  done <"$trial/signs"
+  [ ! -e "$trial/requested" ] || [ -e "$trial/until" ] || missing=${missing:-a login of NICO}
   if [ -z "$missing" ]; then
-    keep_trial
+    [ -z "$is_certain" ] || keep_trial
     return 0
   fi
   fall_back "the host was without $missing after $seconds s"
   # The shutdown may hang too.
   sleep 120
-  return 1
+  return "$fallen_back"
 }

@@ -19,8 +19,6 @@ start_seconds=180
 # One that was started again within this time crashes now and then.
 lately_seconds=600
 
-suspect=''
-
 has_systemd() {
   [ -d /run/systemd/system ] && command -v systemctl >/dev/null 2>&1
 }

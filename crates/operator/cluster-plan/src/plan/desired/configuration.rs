@@ -244,6 +244,11 @@ pub(crate) fn with_metadata(
         owner_references: owner(cluster).map(|owner| vec![owner]),
         ..configuration.metadata
     };
+    if cluster.spec.reboot_after_lockout {
+        configuration
+            .annotations_mut()
+            .insert(labels::REBOOT_AFTER_LOCKOUT.to_owned(), "true".to_owned());
+    }
     if cluster.spec.adopted {
         let annotations = configuration.annotations_mut();
         annotations.insert(labels::ADOPTED.to_owned(), "true".to_owned());

@@ -5,7 +5,7 @@ use kube::ResourceExt;
 use nico_api::etcd_restore::Mark;
 use nico_api::labels::FORCE_REMOVE;
 use nico_api::names::MachineName;
-use nico_api::nixos_configuration::{Reboot, Trial};
+use nico_api::nixos_configuration::{Lockout, Reboot, Trial};
 use nico_api::node_change::NodeChange;
 use nico_api::node_change::health_check::Effect;
 use nico_distribution::Service;
@@ -32,6 +32,8 @@ pub struct Host {
     pub(crate) is_emptied: bool,
     /// Whether the last probe over SSH has failed.
     pub(crate) is_unreachable: bool,
+    /// The last activation after which NICO could not log in.
+    pub(crate) lockout: Option<Box<Lockout>>,
     /// Whether the reset system could be staged on the host, and is not.
     pub(crate) lacks_reset: bool,
     /// Whether the configuration controller is about to record a commit that changes nothing on the host.
@@ -111,6 +113,9 @@ impl Host {
                 .inspected(name)
                 .and_then(|it| it.boot_id.clone())
                 .or_else(|| view.node?.boot_id.clone()),
+            lockout: view
+                .configuration
+                .and_then(|it| it.status.as_ref()?.lockout.clone()),
             power: Power::of(view),
             is_emptied: view.machine.is_some_and(Mark::is_rejoining),
             is_unreachable: view.machine.is_some_and(|it| !it.is_discoverable()),

@@ -7,6 +7,7 @@ use kube::ResourceExt;
 use nico_api::duration::has_elapsed;
 use nico_api::labels::CONFIRMED_OFF;
 use nico_api::machine::{PowerState, TrialState};
+use nico_api::nixos_configuration::Activation;
 use nico_api::remediation::Record;
 
 use super::inventory::MachineView;
@@ -31,6 +32,8 @@ pub(crate) struct Power {
     pub(crate) is_armed: bool,
     /// The time of an update's reboot from which the host has not returned.
     pub(crate) rebooted_at: Option<Timestamp>,
+    /// The start of a lock-out that a power cycle may end, and the time that the host has to end it by itself.
+    pub(crate) lockout: Option<(Timestamp, Duration)>,
     pub(crate) remediation: Record,
 }
 
@@ -65,7 +68,21 @@ impl Power {
                     .zip(timeout)
                     .is_none_or(|(failed, timeout)| !has_elapsed(*at, timeout * 2, failed))
             });
+        let lockout = view
+            .configuration
+            .filter(|it| it.reboots_after_lockout() && machine.facts().attended_boot().is_none())
+            .and_then(|it| {
+                let activation = it.spec.activation();
+                let boot = Some(activation.boot_timeout())
+                    .filter(|it| !it.is_zero())
+                    .unwrap_or(Activation::default().boot_timeout());
+                Some((
+                    it.lockout(machine)?.since.0,
+                    Duration::from(activation.confirm_timeout) + boot * 2,
+                ))
+            });
         Self {
+            lockout,
             rebooted_at,
             state: machine.spec.power.as_ref().map(|_| machine.power_state()),
             off_until: evidence

@@ -74,6 +74,12 @@ pub(crate) fn requeue_after(
     };
     if assessment.rollout.blocked.iter().any(is_waited_for)
         || assessment.rollout.moves.iter().any(drains)
+        || !observed.pod_tests.is_empty()
+            && status
+                .pod_tests
+                .iter()
+                .flat_map(|it| &it.pending)
+                .any(|it| it.problems.is_empty())
         || observed.restore.is_some()
         || observed.comparison == Comparison::Running
     {

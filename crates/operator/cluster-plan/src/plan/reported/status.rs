@@ -4,7 +4,7 @@
 //! - [`machines`]: the selected machines and their Nodes; [`kubeconfig`]: the published kubeconfig
 //! - [`rollout`]: the progress of a rollout; [`history`]: the deployed commits
 //! - [`secrets`]: the exposure of secrets; [`certificates`]: their expiry
-//! - [`control_plane`]: distribution, API servers and etcd
+//! - [`control_plane`]: distribution, API servers and etcd; [`pod_tests`]: whether Pods can run
 
 mod certificates;
 mod control_plane;
@@ -12,6 +12,7 @@ mod history;
 mod kubeconfig;
 mod machines;
 mod overall;
+mod pod_tests;
 mod rollout;
 mod secrets;
 
@@ -189,6 +190,7 @@ pub fn while_deleting(
         applied_machines: applied_machines(observed),
         blockers: vec![],
         unhealthy_nodes: vec![],
+        pod_tests: None,
         pending_removals: vec![],
         pending_taints: vec![],
         critical_settings: None,
@@ -380,6 +382,7 @@ impl Report<'_> {
             pending_taints: self.assessment.pending_taints.clone(),
             critical_settings: self.assessment.critical_settings.clone(),
             unhealthy_nodes: self.unhealthy_nodes(),
+            pod_tests: self.pod_tests(),
             distribution: self.distribution(),
             api_servers: self.api_servers(),
             etcd: self.etcd(),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use nico_api::NixosConfiguration;
+use nico_api::machine_operation::OperationType;
 use nico_api::names::MachineName;
 use nico_api::node_change::{DrainKind, NodeChange};
 use nico_cluster_plan::action::Action;
@@ -92,6 +93,23 @@ pub(super) fn of_plan(
     observed: &Observed,
     plan: &Plan,
 ) -> Result<(), String> {
+    for action in &plan.actions {
+        if let Action::RequestRepair { machine, operation } = action
+            && operation.spec.type_ == OperationType::PowerCycle
+        {
+            let mut statuses = observed
+                .configuration_of(machine)
+                .into_iter()
+                .flat_map(|it| &it.status);
+            if observed.machines[machine].responds()
+                || statuses.all(|it| it.lockout.is_none() && it.trial.is_none())
+            {
+                return Err(format!(
+                    "{machine} is power-cycled, although no change has silenced it"
+                ));
+            }
+        }
+    }
     for machine in watch::begun_updates(world, number, observed, plan) {
         let is_drained = plan.actions.iter().any(
             |it| matches!(it, Action::DrainNode { machine: drained, .. } if *drained == machine),

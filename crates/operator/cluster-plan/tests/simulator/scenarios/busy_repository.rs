@@ -58,19 +58,22 @@ fn commits_that_change_no_system_change_nothing_that_happens_to_a_node() {
                     | Event::PushUnrelated(..)
                     | Event::Restore { .. }
                     | Event::DeleteDefinition
-                    | Event::Revert(_)
-                    | Event::RollBack(..)
             )
         });
+        let files = if seed % 3 == 0 {
+            ChangedFiles::Ignored
+        } else {
+            ChangedFiles::Other
+        };
         events.truncate(80);
         events.insert(0, Event::UseDefaults);
         let quiet = world_after(&setup, &events);
-        let busy = world_after(&setup, &with_commits(&events, ChangedFiles::Ignored));
-        // Any commit retries a failure that is not the system's fault.
+        let busy = world_after(&setup, &with_commits(&events, files));
+        // Any commit retries a failure that is not the system's fault, and may change the systems of other members.
         let end = busy
             .timeline
             .iter()
-            .position(|it| it.ends_with("retry"))
+            .position(|it| it.ends_with("retry") || it.ends_with("new members and files"))
             .unwrap_or(usize::MAX);
         let [quiet, busy] = [&quiet, &busy].map(|it| Vec::from_iter(it.timeline.iter().take(end)));
         assert_eq!(quiet, busy, "seed {seed}");
@@ -155,6 +158,44 @@ fn any_commit_retries_a_failure_that_is_not_the_fault_of_the_system() {
         assert_eq!(status(&world).revision.as_ref().unwrap().commit, id(1, 1));
         assert_eq!(status(&world).history.len(), 2);
     }
+}
+
+/// Plays an event without access to the Internet, and then restores it.
+fn offline(world: &mut World, event: Event) {
+    world.is_offline = true;
+    for event in [event, SETTLE] {
+        world.apply_event(&event).unwrap();
+    }
+    world.is_offline = false;
+}
+
+#[test]
+fn any_commit_retries_a_build_whose_cache_was_unreachable() {
+    let mut world = world_after(&Setup::one_cluster(K3s, 1, 1), &[]);
+    offline(&mut world, Event::Push(0, Quality::Good));
+    assert_eq!(status(&world).history[0].result, HistoryResult::Failed);
+    for event in [README, SETTLE] {
+        world.apply_event(&event).unwrap();
+    }
+    assert_eq!(activations(&world, 1), 2);
+}
+
+#[test]
+fn a_commit_that_cannot_be_compared_is_reported_and_retries_no_failed_system() {
+    let events = [push_that_breaks(Component::Kubelet, 0), SETTLE];
+    let mut world = world_after(&Setup::one_cluster(K3s, 1, 1), &events);
+    offline(&mut world, README);
+    let source = condition::find(&status(&world).conditions, "SourceResolved").unwrap();
+    assert!(
+        source.message.ends_with("cannot fetch nixpkgs"),
+        "{source:?}"
+    );
+    world.apply_event(&SETTLE).unwrap();
+    assert!(condition::is_true(
+        &status(&world).conditions,
+        "SourceResolved"
+    ));
+    assert_eq!(activations(&world, 1), 1);
 }
 
 #[test]

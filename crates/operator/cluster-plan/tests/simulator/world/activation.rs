@@ -86,6 +86,10 @@ impl World {
         let decision = self.clusters[number].decisions[machine].clone();
         let worked = host.works(now) && decision.working.contains(machine);
         let is_harmless = self.is_harmless(machine, &system);
+        let locks_out = fails
+            && !is_harmless
+            && configuration.reboots_after_lockout()
+            && system.commit.units % 2 == 1;
         let is_rollback = NodeChange::of(configuration).failure.is_some();
         if is_harmless {
             self.coverage.record(Situation::HarmlessChange);
@@ -133,6 +137,10 @@ impl World {
             }
             Some(it) if it.step == FailedStep::Revert => self.coverage.record(Situation::Reverted),
             Some(_) => {}
+        }
+        if locks_out {
+            self.hosts.get_mut(machine).unwrap().locked_out_at = Some(now);
+            return Ok(Reason::NotConfirmed);
         }
         if fails {
             return Ok(Reason::RolledBack);

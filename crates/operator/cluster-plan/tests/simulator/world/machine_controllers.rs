@@ -1,5 +1,6 @@
 //! The simulated machine controllers, which apply configurations to hosts and probe the hosts.
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use nico_api::NixosConfiguration;
 use nico_api::kubernetes_cluster::MaintenanceScope;
@@ -13,6 +14,7 @@ use nico_cluster_plan::plan::drift;
 use nico_cluster_plan::plan::readiness::has_run;
 use serde_json::json;
 
+use super::lockouts;
 use super::{World, at};
 use crate::cluster::Cluster;
 use crate::commits::canonical;
@@ -133,9 +135,13 @@ impl World {
         if !host.can_be_reached(self.now) {
             return Ok(Some((Reason::MachineNotReachable, false)));
         }
+        lockouts::end(configuration);
         let commit = self.commit_of(configuration);
         if commit.quality == Quality::DoesNotEvaluate(host.number) {
             return Ok(Some((Reason::EvaluationFailed, true)));
+        }
+        if self.is_offline && spec.hold {
+            return Ok(Some((Reason::BuildFailed, true)));
         }
         let system = System {
             spec: spec.clone(),
@@ -196,6 +202,7 @@ impl World {
             false => self.activate(configuration, system)?,
         };
         if reason != Reason::Applied {
+            lockouts::note(configuration, reason, self.now);
             let generation = configuration.metadata.generation;
             let failures = &mut self.hosts.get_mut(&machine).unwrap().failures;
             let earlier = u32::from(failures.0 == generation) * failures.1;
@@ -239,6 +246,7 @@ impl World {
     /// Records which machines are reachable, and their systems and machine IDs.
     pub(super) fn probe_machines(&mut self) {
         self.read_certificates();
+        self.reboot_locked_out_hosts();
         for host in self.hosts.values_mut() {
             if host.drift == Drift::Unnoticed && host.can_be_reached(self.now) {
                 host.drift = Drift::Probed;
@@ -257,8 +265,11 @@ impl World {
             if status
                 .is_some_and(|status| status.and_then(|it| it.discoverable) != Some(is_reachable))
             {
+                let seen = is_reachable.then_some(Time(at(self.now + 1)));
                 self.change(&name, |machine| {
-                    machine.status.get_or_insert_default().discoverable = Some(is_reachable);
+                    let status = machine.status.get_or_insert_default();
+                    status.discoverable = Some(is_reachable);
+                    status.last_seen_time = seen.or(status.last_seen_time.take());
                 });
             }
         }

@@ -211,7 +211,9 @@ fn notice(subject: &Subject<'_>, concern: &Concern, of_machines: &[Notice]) -> O
             | Reason::WaitingForConfigurations
             | Reason::WaitingForControlPlane
             | Reason::WaitingForMachines
-            | Reason::WaitingForNodes,
+            | Reason::WaitingForCni
+            | Reason::WaitingForNodes
+            | Reason::WaitingForPods,
         ) => None,
         _ if concern.condition == SOURCE_RESOLVED => {
             let next_step = "Check `gitRepo`, `ref` and the credentials in the cluster's spec.";

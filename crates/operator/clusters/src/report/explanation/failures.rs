@@ -71,7 +71,7 @@ fn of_change(subject: &Subject<'_>, mut group: Group<'_, &Failure>) -> Notice {
             "NICO retries by itself. If the cause is in the flake, push a fix.".to_owned()
         }
         _ if failure.is_interrupted && is_late => format!(
-            "If its rollback heals the node, NICO takes the commit back everywhere. Otherwise repair the node, and retry with {retry}."
+            "If the node recovers after its rollback, NICO takes the commit back everywhere. Otherwise repair the node, and retry with {retry}."
         ),
         _ if failure.is_interrupted => {
             format!(

@@ -38,6 +38,7 @@ impl Harm {
                     Reason::EtcdDegraded
                     | Reason::ApiServerNotReady
                     | Reason::ControlPlaneDegraded
+                    | Reason::PodTestFailed
                     | Reason::CertificatesExpiring,
                 ),
                 _,
@@ -53,10 +54,12 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
     if let Some(notice) = protection::other_server(subject).or_else(|| etcd::restore(subject)) {
         return vec![notice];
     }
-    let of_machines = [failures::notices(subject), hosts::notices(subject)].concat();
+    let mut of_machines = [failures::notices(subject), hosts::notices(subject)].concat();
+    super::lockouts::add(subject, &mut of_machines);
     let mut notices = Vec::from_iter(etcd::space(subject));
     notices.extend(conditions::notices(subject, &of_machines));
     notices.extend(of_machines);
+    notices.extend(super::pods::notices(subject));
     notices.extend(protection::notices(subject));
     notices.extend(requests::notices(subject));
     notices.extend(restarts::notices(subject));
@@ -68,7 +71,7 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
     }
     if let Some(first) = notices
         .first_mut()
-        .filter(|it| Harm::of(it) <= Harm::HostDown)
+        .filter(|it| Harm::of(it) <= Harm::HostDown && it.commit.is_none())
     {
         super::suspicion::add(subject, first);
     }

@@ -69,6 +69,7 @@ impl Run<'_> {
             min_healthy_time: request.min_healthy_time,
             is_rollback: record.failure.is_some(),
             boot_timeout: request.boot_timeout,
+            reboots_after_lockout: self.configuration.reboots_after_lockout(),
             files: None,
         }
     }
@@ -105,7 +106,12 @@ impl Run<'_> {
             };
             match response {
                 Some(response) if !is_lost => {
-                    let state = response?;
+                    let mut state = response?;
+                    if state.awaits_login {
+                        // A firewall lets an established connection pass.
+                        session = self.reconnect().await?;
+                        state = host::report_login(&session, &self.redactor).await?;
+                    }
                     self.keep(session);
                     return Ok(state);
                 }

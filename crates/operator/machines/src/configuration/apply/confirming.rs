@@ -42,12 +42,10 @@ impl Run<'_> {
             self.keep(session);
         }
         // The rollback of a trial boot has to leave its kernel, whatever the previous spec allows.
-        let undoes_trial = self.progress.status().trial.is_some()
-            && NodeChange::without_previous(self.configuration)
-                .failure
-                .is_some();
+        let change = NodeChange::without_previous(self.configuration);
+        let undoes_trial = self.progress.status().trial.is_some() && change.failure.is_some();
         if applied.reboot_required == Some(true)
-            && (self.attempt.desired.request.may_reboot || undoes_trial)
+            && (self.attempt.desired.request.may_reboot && !change.skips_drain() || undoes_trial)
             && let Some(boot) = &state.boot
         {
             self.check_permit().await?;

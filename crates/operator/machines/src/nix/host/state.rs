@@ -32,6 +32,8 @@ pub struct HostState {
     pub files: Option<String>,
     /// Whether an activation guard is running.
     pub is_guarded: bool,
+    /// Whether the host has rolled back, and may reboot unless NICO logs in again.
+    pub awaits_login: bool,
     /// Whether the host is still booting.
     pub is_booting: bool,
     /// Whether the activation of the running system failed and was not rolled back, and no
@@ -75,6 +77,8 @@ pub struct Record {
     pub boot_default_error: Option<String>,
     /// The reason why the system has become the boot default without a trial, although the host supports one.
     pub untried: Option<String>,
+    /// The changes to the network that survived the rollback, if the host has rebooted because of them.
+    pub leftovers: Option<String>,
     /// The output of the activation up to the failure.
     pub output: String,
 }
@@ -149,6 +153,9 @@ impl Record {
     pub fn describe(&self) -> String {
         let status = self.status.unwrap_or_default();
         let cause = match self.cause {
+            Some(Cause::NotConfirmed) if self.leftovers.is_some() => {
+                "NICO could not log in".to_owned()
+            }
             Some(Cause::NotConfirmed) => {
                 "the activation was not confirmed over a new SSH connection in time; check \
                  whether the configuration changes the network, firewall, sshd or \
@@ -199,8 +206,12 @@ impl Record {
         let boot = self.boot_default_error.as_ref().map(|error| {
 format!("do not reboot the host, because its old boot default could not be restored ({error})")
 });
+        let reboot = self.leftovers.as_ref().map(|it| {
+            format!("the host rebooted, because the rollback did not restore its network ({it})")
+        });
         let parts: Vec<String> = [cause]
             .into_iter()
+            .chain(reboot)
             .chain(boot)
             .chain(script)
             .chain(lost)
@@ -296,6 +307,7 @@ pub(super) fn read(stdout: &str) -> HostState {
         },
         files: fact("files").map(str::to_owned),
         is_guarded: fact("guard").is_some(),
+        awaits_login: fact("login").is_some(),
         is_booting: fact("booting").is_some(),
         has_failed: fact("failed").is_some(),
         has_outdated_token: fact("token") == Some("outdated"),
@@ -321,6 +333,7 @@ pub(super) fn read(stdout: &str) -> HostState {
                 lost: split_words(fact("record.lost")),
                 has_script_failed: fact("record.script").is_some(),
                 boot_default_error: fact("record.unrestored").map(str::to_owned),
+                leftovers: fact("record.leftovers").map(nico_process::printable_line),
                 untried: fact("record.untried").map(str::to_owned),
                 is_kept_for_etcd: fact("record.stays") == Some("etcd"),
                 output: output.collect::<Vec<_>>().join("\n"),

@@ -6,7 +6,7 @@ use nico_api::names::MachineName;
 use nico_api::reason::{ClusterReason as Reason, ConfigurationReason};
 
 use super::{ConditionState, Report, count};
-use crate::observed::Workload;
+use crate::observed::{KubeconfigState, Workload};
 use crate::plan::desired::installation::Installation;
 use crate::plan::desired::selection::{Kept, PlaneSelection};
 use crate::plan::known::facts::Truth;
@@ -24,11 +24,11 @@ impl Report<'_> {
         self.is_ready(member) && (!self.observed.has_stale_nodes(self.now) || serves_api)
     }
 
-    /// Whether a machine was ready when it was last seen. No worker can be before a control plane node is.
+    /// Whether a machine was ready when it was last seen. Only its Node can show that of a worker, which takes a kubeconfig.
     fn is_ready(&self, member: &MachineState) -> bool {
-        member.is_ready()
-            && (member.node != NodeState::NotQueried
-                || self.members(Role::ControlPlane).any(MachineState::is_ready))
+        let is_unseen = member.node == NodeState::NotQueried
+            && !matches!(self.observed.kubeconfig, KubeconfigState::Published(_));
+        member.is_ready() && (member.is_control_plane() || !is_unseen)
     }
 
     /// The machine's name and the reason why it is not ready; `None` if it is ready.
@@ -138,7 +138,7 @@ impl Report<'_> {
             .filter_map(|member| self.waits_for(member))
             .collect();
         if members.iter().any(|it| it.is_ready() && !self.is_ready(it)) {
-            waiting.push("no control plane node is ready yet".to_owned());
+            waiting.push("the cluster's API has not responded yet".to_owned());
         }
         if self.observed.has_stale_nodes(self.now) {
             waiting.extend(self.observed.workload.uncertainty(self.now));
@@ -220,7 +220,9 @@ impl Report<'_> {
             let count = with_node.count();
             ConditionState::new(true, Reason::NodesReady, format!("{count} Nodes are Ready"))
         } else {
-            ConditionState::new(false, Reason::NodesNotReady, unhealthy.join("; "))
+            self.without_cni().unwrap_or_else(|| {
+                ConditionState::new(false, Reason::NodesNotReady, unhealthy.join("; "))
+            })
         }
     }
 

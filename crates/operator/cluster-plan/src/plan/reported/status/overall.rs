@@ -84,7 +84,10 @@ impl Report<'_> {
         }
         let before_start = [selected, source].into_iter().filter(|_| !has_started);
         let mut failing: Vec<&ConditionState> = before_start
-            .chain(planes)
+            // No Node is seen without a kubeconfig, so that is the cause.
+            .chain(planes.into_iter().filter(|it| {
+                it.reason != Reason::WaitingForNodes || !planes[0].is_true() || kubeconfig.is_true()
+            }))
             .chain([kubeconfig])
             .filter(|state| !state.is_true())
             .collect();
@@ -92,6 +95,7 @@ impl Report<'_> {
         failing.sort_by_key(|state| state.status == ConditionStatus::Unknown);
         match failing.first() {
             Some(state) => ConditionState::new(state.status, state.reason, &*state.message),
+            None if let Some(state) = self.without_pods() => state,
             None if let Some(commit) = self.awaited_commit() => ConditionState::new(
                 false,
                 Reason::Staging,

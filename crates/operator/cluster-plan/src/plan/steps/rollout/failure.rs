@@ -113,6 +113,21 @@ fn went_down(machine: &MachineState) -> bool {
     }
 }
 
+/// The failure as the host reports it after a lock-out. Until then, it may have lost its power instead.
+pub(super) fn of_lockout(machine: &MachineState) -> Option<Failure> {
+    let (failure, lockout) = (
+        machine.record.failure.as_ref()?,
+        machine.host.lockout.as_ref()?,
+    );
+    let reported = Failure {
+        reason: Some(ConfigurationReason::RolledBack.to_string()),
+        message: lockout.rollback.clone()?,
+        interrupted: false,
+        ..failure.clone()
+    };
+    (failure.commit.as_ref() == Some(&lockout.commit) && reported != *failure).then_some(reported)
+}
+
 /// The time that a change from `since` has to make the node healthy.
 pub(super) fn time_limit(
     input: &RolloutInput<'_>,

@@ -1,4 +1,4 @@
-//! Rolls back a [watched](watch) node that goes down. If that heals it, the commit has failed, and the others return too.
+//! Rolls back a [watched](watch) node that goes down. If it recovers, the commit has failed, and the others return too.
 //!
 //! Until then the failure is marked as interrupted: it stops the rollout, and does not blame the commit.
 
@@ -64,7 +64,7 @@ pub(super) fn judge(planner: &mut Planner<'_>) {
 }
 
 /// The failure that blames the commit, for a node that serves again soon after such a rollback.
-pub(super) fn conviction(input: &RolloutInput<'_>, machine: &MachineState) -> Option<Failure> {
+pub(super) fn confirmed(input: &RolloutInput<'_>, machine: &MachineState) -> Option<Failure> {
     let (failure, since) = (
         machine.record.failure.as_ref()?,
         machine.record.changing_since?,
@@ -72,11 +72,11 @@ pub(super) fn conviction(input: &RolloutInput<'_>, machine: &MachineState) -> Op
     let limit = failure::time_limit(input, machine, since)
         + Duration::from(input.strategy.min_healthy_time)
         + Duration::from_mins(2);
-    let is_healed = failure.step == FailedStep::Watch
+    let has_recovered = failure.step == FailedStep::Watch
         && failure.interrupted
         && !machine.updated
         && !has_elapsed(since, limit, input.now);
-    is_healed.then(|| Failure {
+    has_recovered.then(|| Failure {
         interrupted: false,
         ..failure.clone()
     })

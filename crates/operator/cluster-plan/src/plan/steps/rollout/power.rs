@@ -1,5 +1,6 @@
-//! The steps that involve the power of a node: a user's request, a frozen trial boot, and the taint of a node that is off.
+//! The steps that involve the power of a node: a user's request, a frozen trial boot, a lock-out, and the taint of a node that is off.
 
+use k8s_openapi::jiff::Timestamp;
 use nico_api::duration::has_elapsed;
 use nico_api::kubernetes_cluster::Change;
 use nico_api::machine::{Taint, TaintEffect};
@@ -7,7 +8,7 @@ use nico_api::machine_operation::OperationType;
 use nico_api::node_change::{DrainKind, Phase};
 
 use super::phases::{self, Task};
-use super::{Move, Planner, Repair};
+use super::{Move, Planner, Repair, RolloutInput, drain};
 use crate::action::{Action, NodeEdit};
 use crate::plan::known::readiness::MachineState;
 use crate::plan::permitted::disruption::Disruption;
@@ -33,7 +34,12 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
                 },
             );
         }
-        end_frozen_trial(planner, machine);
+        let input = planner.cluster.input;
+        if let Some(since) =
+            frozen_trial(input, machine).or_else(|| lasting_lockout(input, machine))
+        {
+            cycle_once(planner, machine, since);
+        }
         mark_out_of_service(planner, machine);
     }
 }
@@ -75,9 +81,9 @@ fn mark_out_of_service(planner: &mut Planner<'_>, machine: &MachineState) -> Opt
     Some(())
 }
 
-/// Power-cycles a host once if it stays silent in a trial boot. Its own timer has had its chance by then.
-fn end_frozen_trial(planner: &mut Planner<'_>, machine: &MachineState) -> Option<()> {
-    let (input, power) = (planner.cluster.input, &machine.host.power);
+/// The start of a trial boot in which the host has stayed silent. Its own timer has had its chance by then.
+fn frozen_trial(input: &RolloutInput<'_>, machine: &MachineState) -> Option<Timestamp> {
+    let power = &machine.host.power;
     let reboot = machine
         .operations
         .iter()
@@ -92,25 +98,46 @@ fn end_frozen_trial(planner: &mut Planner<'_>, machine: &MachineState) -> Option
         .filter(|_| input.is_reachable())
         .map(|it| it.0.since.0);
     let since = power.rebooted_at.or(of_reboot).or(running)?;
-    // Without the API, only the silence of a control plane node says more about the host than about NICO's network.
-    let is_down = if input.is_reachable() {
-        machine.facts.is_down()
-    } else {
-        machine.is_control_plane()
-    };
+    (is_down(input, machine)
+        && !power.responds
+        && has_elapsed(since, power.boot_timeout? * 2, input.now))
+    .then_some(since)
+}
+
+/// The start of a lock-out that the host has not ended by itself. A node that has only lost SSH must be empty.
+fn lasting_lockout(input: &RolloutInput<'_>, machine: &MachineState) -> Option<Timestamp> {
+    let (since, timeout) = machine.host.power.lockout?;
+    let is_empty =
+        input.is_reachable() && machine.drain().is_some() && !drain::has_pods(input, machine);
+    ((is_down(input, machine) || is_empty)
+        && !input.paused
+        && has_elapsed(since, timeout, input.now))
+    .then_some(since)
+}
+
+/// Without the API, only the silence of a control plane node says more about the host than about NICO's network.
+fn is_down(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
+    match input.is_reachable() {
+        true => machine.facts.is_down(),
+        false => machine.is_control_plane(),
+    }
+}
+
+fn cycle_once(planner: &mut Planner<'_>, machine: &MachineState, since: Timestamp) {
+    let power = &machine.host.power;
     let was_cycled = machine
         .operations
         .iter()
         .any(|it| it.type_.is_power() && it.record.changing_since >= Some(since));
-    let is_frozen =
-        is_down && !power.responds && has_elapsed(since, power.boot_timeout? * 2, input.now);
-    if is_frozen && !was_cycled && power.can_switch_off() && !power.is_left_alone {
-        let permit = planner.permit(machine, Change::Reboot, Disruption::RollBack(machine))?;
+    if !was_cycled
+        && power.can_switch_off()
+        && !power.is_left_alone
+        && let Some(permit) = planner.permit(machine, Change::Reboot, Disruption::RollBack(machine))
+    {
         planner.cluster.start(machine, Change::Reboot);
         planner.push(
             machine,
             Move::Repair(Repair::Disrupt(OperationType::PowerCycle, permit), since),
         );
     }
-    Some(())
 }

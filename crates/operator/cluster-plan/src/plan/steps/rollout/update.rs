@@ -68,7 +68,9 @@ pub(super) fn stops_drain(planner: &mut Planner<'_>, machine: &MachineState) -> 
 
 /// Completes an update. Its record ends with it, so the workers first note that they have to restart for it.
 pub(super) fn finish(planner: &mut Planner<'_>, machine: &MachineState) {
-    if let Some(failure) = super::late_failures::conviction(planner.cluster.input, machine) {
+    if let Some(failure) = super::late_failures::confirmed(planner.cluster.input, machine)
+        .or_else(|| failure::of_lockout(machine))
+    {
         return planner.push(machine, Move::RecordFailure(failure));
     }
     let is_unaware = |it: &RolloutNode<'_>| {
