@@ -19,7 +19,7 @@ read_part() (
   shift 3
   text=$(timeout 10 "$@") && printf '%s\n' "$text" | awk -v name="$name" -v ignored="$ignored" "$program"'
     { $1 = $1 }
-    NF && $0 !~ ignored { print name ": " $0 }
+    $0 != "" && $0 !~ ignored { print name ": " $0 }
     END { print name ": read" }'
 )
 

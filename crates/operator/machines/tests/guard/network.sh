@@ -21,6 +21,7 @@ while IFS='|' read -r expected commands; do
 done <<'END'
 |ip link add cni0 up type bridge && ip link add veth1 up master cni0 type veth && ip address add 10.42.0.1/24 dev cni0
 |ip link delete veth1
+|ip neighbor add 10.42.0.9 dev cni0 lladdr 02:00:00:00:00:09
 |iptables -N KUBE-SERVICES && iptables -A INPUT -j KUBE-SERVICES && iptables -A KUBE-SERVICES -j REJECT
 |iptables -D INPUT -j nixos-fw && iptables -A INPUT -j nixos-fw
 |iptables -I INPUT -p tcp --dport 8080 -j ACCEPT
