@@ -101,6 +101,7 @@ pub(crate) fn of_status(
     after: &KubernetesClusterStatus,
 ) -> Result<(), String> {
     health(world, number, observed, after)?;
+    pods::of_status(world, observed, after)?;
     history::of_status(world, number, observed, after)?;
     first_control_plane(world, number, after)
 }

@@ -95,11 +95,31 @@ impl World {
         if matches!(observed.workload, Workload::Reachable(_)) {
             // The operator examines a staged machine once a plan would activate it.
             let staged = observed.configurations.values().filter(|it| it.spec.hold);
-            let subjects = queries::machines_to_examine(&observed).into_iter();
-            let machines = subjects.map(|it| it.machine).chain(staged.map(machine_of));
+            let subjects = queries::machines_to_examine(&observed);
+            let new = queries::nodes_to_test(&observed, &subjects).into_iter();
+            observed.pod_tests = new
+                .map(|it| (it.machine.clone(), Ok(vec![self.start_pod(&it.machine)])))
+                .collect();
+            let machines = subjects
+                .into_iter()
+                .map(|it| it.machine)
+                .chain(staged.map(machine_of));
             observed.examinations = machines.map(|it| (it.clone(), self.examine(&it))).collect();
         }
         observed
+    }
+
+    /// The DaemonSet that a commit can break is the CNI plugin.
+    fn start_pod(&self, machine: &MachineName) -> components::Component {
+        components::Component {
+            kind: Kind::Test,
+            name: components::POD_START.to_owned(),
+            state: match self.hosts[machine].is_broken(Component::Daemon, self.now) {
+                true => State::Down("it cannot start a Pod".to_owned()),
+                false => State::Up(String::new()),
+            },
+            restarted: None,
+        }
     }
 
     fn examine(&self, machine: &MachineName) -> Examination {

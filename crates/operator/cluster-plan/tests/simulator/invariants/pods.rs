@@ -1,8 +1,9 @@
-//! No Pod is disrupted without a drain, and none is drained for a harmless change.
+//! No Pod is disrupted without a drain, and none is drained for a harmless change. Ready means that one can start.
 
 use std::collections::BTreeMap;
 
 use nico_api::NixosConfiguration;
+use nico_api::kubernetes_cluster::KubernetesClusterStatus;
 use nico_api::machine_operation::OperationType;
 use nico_api::names::MachineName;
 use nico_api::node_change::{DrainKind, NodeChange};
@@ -12,6 +13,7 @@ use nico_cluster_plan::plan::{Plan, drift};
 
 use super::{Decision, watch};
 use crate::cluster::Cluster;
+use crate::events::Component;
 use crate::world::World;
 
 /// The default of `drain.timeout`, in seconds.
@@ -126,4 +128,33 @@ pub(super) fn of_plan(
         }
     }
     Ok(())
+}
+
+/// A node passes its Pod tests only if it can start a Pod, and a new cluster does not become Ready while all fail.
+pub(super) fn of_status(
+    world: &World,
+    observed: &Observed,
+    after: &KubernetesClusterStatus,
+) -> Result<(), String> {
+    let passed = Vec::from_iter(after.pod_tests.iter().flat_map(|it| &it.passed));
+    let is_first = after.revision.is_some()
+        && observed
+            .cluster
+            .status
+            .iter()
+            .all(|it| it.revision.is_none());
+    let members = [
+        &after.selected_control_plane_machines,
+        &after.selected_data_plane_machines,
+    ];
+    let mut broken = observed.pod_tests.keys().filter(|it| {
+        world.hosts[*it].is_broken(Component::Daemon, world.now)
+            && members.iter().any(|all| all.contains(&it.to_string()))
+    });
+    match broken.find(|it| passed.contains(&&it.to_string()) || is_first && passed.is_empty()) {
+        Some(machine) => Err(format!(
+            "the status hides that {machine} cannot start a Pod"
+        )),
+        None => Ok(()),
+    }
 }

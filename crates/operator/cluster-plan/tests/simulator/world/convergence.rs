@@ -20,7 +20,8 @@ const STUCK: i64 = 1600;
 const NODE_FAILURE_DELAY: i64 = 90;
 
 /// The reasons with which a cluster asks for another commit.
-const FAILURES: [ClusterReason; 3] = [
+const FAILURES: [ClusterReason; 4] = [
+    ClusterReason::WaitingForPods,
     ClusterReason::NodeFailed,
     ClusterReason::ConfigurationFailed,
     ClusterReason::VersionChangeRefused,
