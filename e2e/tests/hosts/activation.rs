@@ -318,6 +318,7 @@ const GUARD: &str = concat!(
     include_str!("../../../crates/operator/machines/src/nix/record.sh"),
     include_str!("../../../crates/operator/machines/src/nix/units.sh"),
     include_str!("../../../crates/operator/machines/src/nix/token.sh"),
+    include_str!("../../../crates/operator/machines/src/nix/lockout.sh"),
     include_str!("../../../crates/operator/machines/src/nix/guard.sh"),
 );
 

@@ -55,5 +55,15 @@ async fn a_rule_that_survives_its_rollback_costs_a_reboot_and_a_stopped_operator
         "{message}"
     );
     ensure!(one.running()? == "first");
-    one.no_guard_is_left().await
+    one.no_guard_is_left().await?;
+
+    // The rollback undoes a closed port.
+    one.units(&[])?;
+    let closed = Some(one.push("closed", &firewall(22))?);
+    one.web("a rollback without a reboot", |web| {
+        let mut attempts = web.status.iter().flat_map(|it| &it.last_attempt);
+        attempts.any(|it| it.commit == closed && it.rollbacks.is_some())
+    })
+    .await
+    .map(drop)
 }

@@ -3,7 +3,8 @@
 # failing in turn. Prints what went wrong.
 #
 # usage: unshare --mount --net --pid --fork states.sh DIRECTORY SHARE
-# DIRECTORY has the guard as the operator sends it. Of the failures, one in SHARE is played, and all where the host acts alone.
+# DIRECTORY has the guard as the operator sends it. With a SHARE above 1, only one kind of change is played, and one failure in SHARE
+# besides the most dangerous ones.
 set -u
 shopt -s extglob
 [ $$ = 1 ] || exit 2
@@ -108,8 +109,9 @@ entries=(
   'guard inspect' 'guard login' 'guard forget a' 'guard confirm a 600' 'guard deadline' 'guard await_login a 20'
   'guard reboot '{BOOT,another} 'guard judge BOOT '{keep,check,fail} "guard booted b $store-kernel yes 600 0"
   'guard outdate a k3s' "guard keep_token $store-new set"
-  'change b next' 'confirmed b '{next,kernel2,broken} 'change b next no' 'confirmed b next yes 300 boot'
+  'confirmed b next'
 )
+[ "$share" != 1 ] || entries+=('change b next' 'confirmed b '{kernel2,broken} 'change b next no' 'confirmed b next yes 300 boot')
 
 # usage: play STATE ENTRY
 play() {
@@ -143,7 +145,9 @@ for state in /states/*; do
     INTERPRETER=/sh play "${state##*/}" "$entry"
     mapfile -t called <<<"$(sort -u /test/called 2>/dev/null)"
     for command in "${called[@]}"; do
-      [[ $entry != *@(deadline|await_login)* && $((faults++ % share)) != 0 ]] || FAIL=$command play "${state##*/}" "$entry"
+      case ${state##*/}/$entry/$command/$((faults++ % share)) in
+      */0 | trial-running/*deadline/* | rolled-back/*await_login* | trial-*/*' boot'/*) FAIL=$command play "${state##*/}" "$entry" ;;
+      esac
     done
   done
 done

@@ -42,7 +42,7 @@ impl Run<'_> {
         let mut settings = vec![];
         if !unchanged {
             let session = self.connect().await?;
-            let state = host::inspect(&session).await?;
+            let state = self.inspect(&session).await?;
             self.copy_checked(built, &state, &session, workspace)
                 .await?;
             differences = host::differences(&session, system).await;

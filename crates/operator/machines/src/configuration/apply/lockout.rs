@@ -4,7 +4,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use nico_api::nixos_configuration::{Lockout, Step};
 use nico_api::node_change::NodeChange;
-use nico_ssh::Deadlines;
+use nico_ssh::{Deadlines, Session};
 
 use super::{Run, StepError};
 use crate::nix::host::{self, Cause, HostState, RecordState};
@@ -56,6 +56,15 @@ impl Run<'_> {
         }
         self.progress
             .set_lockout(Some(*lockout).filter(|it| is_rollback && it.rollback.is_some()));
+    }
+
+    /// Reads the state of the host. It may still wait for a login after the rollback of an attempt that was abandoned.
+    pub(super) async fn inspect(&self, session: &Session) -> Result<HostState, StepError> {
+        let state = host::inspect(session).await?;
+        Ok(match state.awaits_login {
+            true => self.log_in().await.unwrap_or(state),
+            false => state,
+        })
     }
 
     async fn log_in(&self) -> Option<HostState> {

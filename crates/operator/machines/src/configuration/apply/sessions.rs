@@ -29,7 +29,7 @@ impl Run<'_> {
     /// Reads the state of the host.
     pub(super) async fn inspect_host(&self) -> Result<HostState, StepError> {
         let session = self.connect().await?;
-        let state = host::inspect(&session).await?;
+        let state = self.inspect(&session).await?;
         self.keep(session);
         Ok(state)
     }
@@ -39,7 +39,7 @@ impl Run<'_> {
         &self,
         session: &Session,
     ) -> Result<HostState, StepError> {
-        let mut state = host::inspect(session).await?;
+        let mut state = self.inspect(session).await?;
         let files = &self.attempt.desired.files.host;
         state.has_outdated_token |=
             delivery::replaces_token(session, files, &self.redactor).await?;
