@@ -78,7 +78,13 @@ pub async fn objects(cluster: &Cluster<'_>) -> Result<Objects> {
             object["metadata"]["annotations"]["kubernetes.io/config.mirror"].is_string();
         // The simulated distributions have an inner API server, which makes a CA of its own on an emptied host.
         let is_simulated = !runs_pods(cluster) && name == "kube-root-ca.crt";
+        let is_k0s = cluster.kind.distribution() == Some(Distribution::K0s);
+        // Each controller orders the arguments of kube-proxy at random, so a new leader may roll it out again.
+        let is_reordered = is_k0s
+            && name.starts_with("kube-proxy")
+            && matches!(kind, "DaemonSet" | "ControllerRevision" | "Pod");
         if is_simulated
+            || is_reordered
             || is_static
             || name.contains(".node-password.")
             || EXCEPTIONS.iter().any(|it| key.starts_with(it))
@@ -91,9 +97,7 @@ pub async fn objects(cluster: &Cluster<'_>) -> Result<Objects> {
             annotations
                 .retain(|key, _| !key.starts_with("etcd.") && !key.starts_with("k3s.io/node-"));
         }
-        if key == "ConfigMap kube-system/extension-apiserver-authentication"
-            && cluster.kind.distribution() == Some(Distribution::K0s)
-        {
+        if key == "ConfigMap kube-system/extension-apiserver-authentication" && is_k0s {
             object["data"]["requestheader-client-ca-file"] = json!(null);
         }
         for field in ["resourceVersion", "managedFields"] {
