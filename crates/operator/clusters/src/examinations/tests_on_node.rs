@@ -25,9 +25,6 @@ const PREFIX: &str = "nico-test-";
 /// A firewall that drops packets gives no answer at all.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-const NOT_STARTED: &str = "it has not started a test Pod yet";
-const REFUSED: &str = "the API refuses a test Pod";
-
 /// The reasons of the Events by which a kubelet reports that it cannot create the sandbox of a Pod.
 pub(crate) const SANDBOX_FAILURES: [&str; 3] = [
     "FailedCreatePodSandBox",
@@ -37,9 +34,20 @@ pub(crate) const SANDBOX_FAILURES: [&str; 3] = [
 
 type Outcome = Result<(), String>;
 
+/// The reason why a test Pod has no address.
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
+enum NotStarted {
+    #[error("it has not started a test Pod yet")]
+    Pending,
+    #[error("the API refuses a test Pod: {0}")]
+    Refused(String),
+    #[error("it cannot start a Pod: {0}")]
+    Failed(String),
+}
+
 /// The results of the tests on one node. A test that has passed is not repeated.
 pub(super) struct Tests {
-    start: Outcome,
+    start: Result<(), NotStarted>,
     network: Option<Outcome>,
     kubelet: Option<Outcome>,
 }
@@ -47,7 +55,7 @@ pub(super) struct Tests {
 impl Default for Tests {
     fn default() -> Self {
         Self {
-            start: Err(NOT_STARTED.to_owned()),
+            start: Err(NotStarted::Pending),
             network: None,
             kubelet: None,
         }
@@ -57,18 +65,17 @@ impl Default for Tests {
 impl Tests {
     /// Whether the kubelet has neither started the Pod nor reported a failure.
     pub(super) fn is_pending(&self) -> bool {
-        self.start.as_ref().is_err_and(|cause| cause == NOT_STARTED)
+        self.start == Err(NotStarted::Pending)
     }
 
     pub(super) fn is_refused(&self) -> bool {
-        self.start
-            .as_ref()
-            .is_err_and(|cause| cause.starts_with(REFUSED))
+        matches!(self.start, Err(NotStarted::Refused(_)))
     }
 
     pub(super) fn components(&self) -> Vec<Component> {
+        let start = self.start.clone().map_err(|it| it.to_string());
         let tests = [
-            (POD_START, Some(&self.start)),
+            (POD_START, Some(&start)),
             ("pod-network", self.network.as_ref()),
             ("kubelet-api", self.kubelet.as_ref()),
         ];
@@ -140,14 +147,14 @@ async fn start(
     client: &Client,
     node: &str,
     name: &str,
-) -> Result<Result<IpAddr, String>, kube::Error> {
+) -> Result<Result<IpAddr, NotStarted>, kube::Error> {
     let Some(pod) = pods(client).get_opt(name).await? else {
         return match pods(client)
             .create(&PostParams::default(), &test_pod(node, name))
             .await
         {
-            Ok(_) => Ok(Err(NOT_STARTED.to_owned())),
-            Err(kube::Error::Api(status)) => Ok(Err(format!("{REFUSED}: {}", status.message))),
+            Ok(_) => Ok(Err(NotStarted::Pending)),
+            Err(kube::Error::Api(status)) => Ok(Err(NotStarted::Refused(status.message))),
             Err(error) => Err(error),
         };
     };
@@ -155,10 +162,7 @@ async fn start(
     if status.phase.as_deref() == Some("Failed") {
         // The kubelet never retries a Pod that it has rejected.
         delete(client, name).await?;
-        return Ok(Err(format!(
-            "it cannot start a Pod: {}",
-            status.message.unwrap_or_default()
-        )));
+        return Ok(Err(NotStarted::Failed(status.message.unwrap_or_default())));
     }
     if let Some(address) = status.pod_ip.and_then(|it| it.parse().ok()) {
         return Ok(Ok(address));
@@ -175,9 +179,7 @@ async fn start(
     let is_about_sandbox =
         |it: &Event| SANDBOX_FAILURES.contains(&it.reason.as_deref().unwrap_or_default());
     let cause = events.rfind(is_about_sandbox).and_then(|it| it.message);
-    Ok(Err(cause.map_or(NOT_STARTED.to_owned(), |it| {
-        format!("it cannot start a Pod: {it}")
-    })))
+    Ok(Err(cause.map_or(NotStarted::Pending, NotStarted::Failed)))
 }
 
 async fn get(client: &Client, path: &str) -> Outcome {
