@@ -316,7 +316,7 @@ activate() {
 # Whether the running system cannot take the new one: the checks before a switch say so, or it
 # has another kind of `init`. Programs from before there were such checks do not know `check`.
 is_refused() {
-  [ "$(readlink -f "$running")" = "$before" ] || return
+  [ "$(readlink -f "$running")" = "$before" ] && [ "$before" != "$system" ] || return
   [ "$1" != 100 ] || return 0
   [ "$1" = 1 ] || return
   limited "$system/bin/switch-to-configuration" check >"$lock/check" 2>&1 </dev/null
