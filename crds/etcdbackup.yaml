@@ -63,6 +63,7 @@ spec:
                 - Deletion
                 - Removal
                 - Restore
+                - Stop
                 type: string
             required:
             - clusterRef

@@ -1667,6 +1667,7 @@ spec:
                 - Ready
                 - Failed
                 - Deleting
+                - Stopped
                 nullable: true
                 type: string
               podTests:

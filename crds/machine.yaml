@@ -131,7 +131,9 @@ spec:
                     pattern: ^([0-9A-Fa-f]{2}:?){32}$
                     type: string
                   credentialsRef:
-                    description: Secret with the keys `username` and `password`.
+                    description: >-
+                      Secret with the keys `username` and `password`, or for a plug with the key
+                      `token`.
                     nullable: true
                     properties:
                       name:
@@ -142,14 +144,72 @@ spec:
                     required:
                     - name
                     type: object
+                  cycleFrozenTrials:
+                    description: >-
+                      Whether NICO power-cycles a host that stays silent in a trial boot. Defaults to
+                      true.
+                    nullable: true
+                    type: boolean
                   http:
                     description: A smart plug or a PDU with an HTTP interface.
                     nullable: true
                     properties:
+                      certificateFingerprint:
+                        description: Takes the place of `power.certificateFingerprint` for this plug.
+                        nullable: true
+                        pattern: ^([0-9A-Fa-f]{2}:?){32}$
+                        type: string
+                      headers:
+                        additionalProperties:
+                          type: string
+                        description: Headers for every request.
+                        maxProperties: 16
+                        type: object
+                      id:
+                        description: The ID that the plug must report. Without it, the first one is pinned.
+                        maxLength: 128
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      idField:
+                        description: The field with the ID, in the response to `idURL` or else to `stateURL`.
+                        nullable: true
+                        type: string
+                      idURL:
+                        description: >-
+                          URL that returns an ID of the plug, such as its MAC address. NICO knows those
+                          of Shelly and Tasmota.
+                        maxLength: 1024
+                        nullable: true
+                        pattern: ^https?://[^\s]+$
+                        type: string
+                      method:
+                        description: >-
+                          The method for `onURL` and `offURL`. Defaults to `GET`, with which the other
+                          URLs are always requested.
+                        enum:
+                        - GET
+                        - POST
+                        - PUT
+                        - PATCH
+                        nullable: true
+                        type: string
+                      offBody:
+                        description: The body for `offURL`.
+                        maxLength: 1024
+                        nullable: true
+                        type: string
                       offURL:
                         description: URL that switches the outlet off.
                         maxLength: 1024
                         pattern: ^https?://[^\s]+$
+                        type: string
+                      onBody:
+                        description: >-
+                          The body for `onURL`. It is sent as JSON if it is a JSON object, and otherwise
+                          as a form.
+                        maxLength: 1024
+                        nullable: true
                         type: string
                       onURL:
                         description: URL that switches the outlet on.
@@ -163,7 +223,7 @@ spec:
                         nullable: true
                         type: string
                       stateURL:
-                        description: "URL that returns the state: `on`, `true` or `1`, or else `off`, `false` or `0`."
+                        description: "URL that returns the state: `on`, `true`, `1` or `running`, or else `off`, `false`, `0` or `stopped`."
                         maxLength: 1024
                         pattern: ^https?://[^\s]+$
                         type: string
@@ -203,9 +263,106 @@ spec:
                         minimum: 1.0
                         nullable: true
                         type: integer
+                      privilegeLevel:
+                        description: "The rights of the account: `ADMINISTRATOR`, which is the default, or `OPERATOR`."
+                        enum:
+                        - ADMINISTRATOR
+                        - OPERATOR
+                        nullable: true
+                        type: string
                     required:
                     - host
                     type: object
+                  outlets:
+                    description: >-
+                      The plugs of a machine with several power supplies, each like `http`. The
+                      machine is off only if all of them are.
+                    items:
+                      description: >-
+                        The requests to a smart plug. In URLs, bodies and headers, `{username}`,
+                        `{password}` and `{token}` stand for the credentials.
+                      properties:
+                        certificateFingerprint:
+                          description: Takes the place of `power.certificateFingerprint` for this plug.
+                          nullable: true
+                          pattern: ^([0-9A-Fa-f]{2}:?){32}$
+                          type: string
+                        headers:
+                          additionalProperties:
+                            type: string
+                          description: Headers for every request.
+                          maxProperties: 16
+                          type: object
+                        id:
+                          description: The ID that the plug must report. Without it, the first one is pinned.
+                          maxLength: 128
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        idField:
+                          description: The field with the ID, in the response to `idURL` or else to `stateURL`.
+                          nullable: true
+                          type: string
+                        idURL:
+                          description: >-
+                            URL that returns an ID of the plug, such as its MAC address. NICO knows those
+                            of Shelly and Tasmota.
+                          maxLength: 1024
+                          nullable: true
+                          pattern: ^https?://[^\s]+$
+                          type: string
+                        method:
+                          description: >-
+                            The method for `onURL` and `offURL`. Defaults to `GET`, with which the other
+                            URLs are always requested.
+                          enum:
+                          - GET
+                          - POST
+                          - PUT
+                          - PATCH
+                          nullable: true
+                          type: string
+                        offBody:
+                          description: The body for `offURL`.
+                          maxLength: 1024
+                          nullable: true
+                          type: string
+                        offURL:
+                          description: URL that switches the outlet off.
+                          maxLength: 1024
+                          pattern: ^https?://[^\s]+$
+                          type: string
+                        onBody:
+                          description: >-
+                            The body for `onURL`. It is sent as JSON if it is a JSON object, and otherwise
+                            as a form.
+                          maxLength: 1024
+                          nullable: true
+                          type: string
+                        onURL:
+                          description: URL that switches the outlet on.
+                          maxLength: 1024
+                          pattern: ^https?://[^\s]+$
+                          type: string
+                        stateField:
+                          description: >-
+                            The field with the state, if the response is JSON. Separate nested fields with
+                            dots.
+                          nullable: true
+                          type: string
+                        stateURL:
+                          description: "URL that returns the state: `on`, `true`, `1` or `running`, or else `off`, `false`, `0` or `stopped`."
+                          maxLength: 1024
+                          pattern: ^https?://[^\s]+$
+                          type: string
+                      required:
+                      - offURL
+                      - onURL
+                      - stateURL
+                      type: object
+                    maxItems: 8
+                    minItems: 1
+                    type: array
                   redfish:
                     description: A BMC with Redfish.
                     nullable: true
@@ -218,6 +375,18 @@ spec:
                     required:
                     - address
                     type: object
+                  requestTimeout:
+                    description: >-
+                      Time that the device has for one request. Defaults to `60s` for a BMC, and to
+                      `10s` for a plug.
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
+                    type: string
+                  shutdownTimeout:
+                    description: |-
+                      Time that the host has to shut down before its power is cut. Defaults to `5m` for a BMC, which reports the end, and to `2m`
+                      for a plug.
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
+                    type: string
                   wakeOnLan:
                     description: Wake-on-LAN, which can only switch on.
                     nullable: true
@@ -238,8 +407,8 @@ spec:
                     type: object
                 type: object
                 x-kubernetes-validations:
-                - message: power needs exactly one of redfish, ipmi, http and wakeOnLan
-                  rule: "[has(self.redfish), has(self.ipmi), has(self.http), has(self.wakeOnLan)].exists_one(it, it)"
+                - message: power needs exactly one of redfish, ipmi, http, outlets and wakeOnLan
+                  rule: "[has(self.redfish), has(self.ipmi), has(self.http), has(self.outlets), has(self.wakeOnLan)].exists_one(it, it)"
               proxyJump:
                 description: |-
                   Jump hosts through which the operator connects to the machine, as with `ssh -J`. The
@@ -536,8 +705,18 @@ spec:
                     description: The reason why the state is unknown.
                     nullable: true
                     type: string
+                  ownHost:
+                    description: Whether NICO itself runs on the machine, and so never cuts its power.
+                    type: boolean
                   seenOffAt:
                     description: Time at which the machine was last seen to be off. Absent in other states.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  since:
+                    description: >-
+                      Time at which the state last changed, or at which NICO's own host booted if
+                      that is later.
                     format: date-time
                     nullable: true
                     type: string
@@ -547,6 +726,15 @@ spec:
                     - PoweredOn
                     - PoweredOff
                     - Unknown
+                    type: string
+                  trust:
+                    default: Unverified
+                    description: The evidence that the device belongs to this machine.
+                    enum:
+                    - Unverified
+                    - Identified
+                    - Verified
+                    - Revoked
                     type: string
                 required:
                 - state

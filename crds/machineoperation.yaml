@@ -39,11 +39,14 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, the removal or defragmentation of an etcd member, joining a cluster, or switching its power."
+        description: "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, the removal or defragmentation of an etcd member, joining a cluster, a drain for maintenance, a shutdown, or switching its power."
         properties:
           spec:
             description: The operation to run, and its target Machine.
             properties:
+              drain:
+                description: "For `Reboot` and `RestartKubernetes`: whether the Node is drained first."
+                type: boolean
               etcdMember:
                 description: |-
                   For `RemoveEtcdMember`: the hexadecimal ID of the member, as shown in the cluster's
@@ -51,6 +54,11 @@ spec:
                 maxLength: 16
                 nullable: true
                 pattern: ^[0-9a-f]+$
+                type: string
+              haltedAt:
+                description: "For `PowerOn`: the time at which the host was shut down. If it has not returned although its plug is on, that is cycled."
+                format: date-time
+                nullable: true
                 type: string
               immediate:
                 description: "For `PowerOff` and `PowerCycle`: whether the power is cut without shutting the host down first."
@@ -103,6 +111,27 @@ spec:
                   For `RestartKubernetes`: whether kubeadm first renews the certificates of a control plane node.
                   The other distributions do that by themselves when they start.
                 type: boolean
+              shutdown:
+                description: "For `ShutDown`: the step, and its deadline."
+                nullable: true
+                properties:
+                  deadline:
+                    description: >-
+                      For `Schedule`, the time of the shutdown. For the others, the time at which the
+                      remaining containers are killed.
+                    format: date-time
+                    type: string
+                  step:
+                    description: The step.
+                    enum:
+                    - Schedule
+                    - StopPods
+                    - Halt
+                    type: string
+                required:
+                - deadline
+                - step
+                type: object
               type:
                 description: |-
                   Type of the operation. If the Machine belongs to a cluster, every type but `Join` and `PowerOn` waits until
@@ -116,6 +145,8 @@ spec:
                 - PowerOn
                 - PowerOff
                 - PowerCycle
+                - Maintenance
+                - ShutDown
                 type: string
             required:
             - machineRef
@@ -130,6 +161,8 @@ spec:
               rule: (self.type == 'RemoveEtcdMember') == has(self.etcdMember)
             - message: join is required for the type Join, and not allowed for other types
               rule: (self.type == 'Join') == has(self.join)
+            - message: shutdown is required for the type ShutDown, and not allowed for other types
+              rule: (self.type == 'ShutDown') == has(self.shutdown)
             - message: >-
                 a machine cannot join through itself; join.through must name a control plane
                 that has joined
@@ -204,6 +237,9 @@ spec:
                 description: The result, or the reason for waiting.
                 nullable: true
                 type: string
+              ownHost:
+                description: Whether NICO itself runs on the host.
+                type: boolean
               phase:
                 description: The progress of an operation.
                 enum:
@@ -214,7 +250,9 @@ spec:
                 nullable: true
                 type: string
               poweredOffAt:
-                description: Time at which a `PowerCycle` saw the machine off.
+                description: >-
+                  Time at which the machine was seen off, or at which a `ShutDown` told it to
+                  power off.
                 format: date-time
                 nullable: true
                 type: string

@@ -79,6 +79,7 @@ spec:
                 - Deletion
                 - Removal
                 - Restore
+                - Stop
                 type: string
             required:
             - clusterRef
@@ -2164,6 +2165,7 @@ spec:
                 - Ready
                 - Failed
                 - Deleting
+                - Stopped
                 nullable: true
                 type: string
               podTests:
@@ -2701,7 +2703,9 @@ spec:
                     pattern: ^([0-9A-Fa-f]{2}:?){32}$
                     type: string
                   credentialsRef:
-                    description: Secret with the keys `username` and `password`.
+                    description: >-
+                      Secret with the keys `username` and `password`, or for a plug with the key
+                      `token`.
                     nullable: true
                     properties:
                       name:
@@ -2712,14 +2716,72 @@ spec:
                     required:
                     - name
                     type: object
+                  cycleFrozenTrials:
+                    description: >-
+                      Whether NICO power-cycles a host that stays silent in a trial boot. Defaults to
+                      true.
+                    nullable: true
+                    type: boolean
                   http:
                     description: A smart plug or a PDU with an HTTP interface.
                     nullable: true
                     properties:
+                      certificateFingerprint:
+                        description: Takes the place of `power.certificateFingerprint` for this plug.
+                        nullable: true
+                        pattern: ^([0-9A-Fa-f]{2}:?){32}$
+                        type: string
+                      headers:
+                        additionalProperties:
+                          type: string
+                        description: Headers for every request.
+                        maxProperties: 16
+                        type: object
+                      id:
+                        description: The ID that the plug must report. Without it, the first one is pinned.
+                        maxLength: 128
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      idField:
+                        description: The field with the ID, in the response to `idURL` or else to `stateURL`.
+                        nullable: true
+                        type: string
+                      idURL:
+                        description: >-
+                          URL that returns an ID of the plug, such as its MAC address. NICO knows those
+                          of Shelly and Tasmota.
+                        maxLength: 1024
+                        nullable: true
+                        pattern: ^https?://[^\s]+$
+                        type: string
+                      method:
+                        description: >-
+                          The method for `onURL` and `offURL`. Defaults to `GET`, with which the other
+                          URLs are always requested.
+                        enum:
+                        - GET
+                        - POST
+                        - PUT
+                        - PATCH
+                        nullable: true
+                        type: string
+                      offBody:
+                        description: The body for `offURL`.
+                        maxLength: 1024
+                        nullable: true
+                        type: string
                       offURL:
                         description: URL that switches the outlet off.
                         maxLength: 1024
                         pattern: ^https?://[^\s]+$
+                        type: string
+                      onBody:
+                        description: >-
+                          The body for `onURL`. It is sent as JSON if it is a JSON object, and otherwise
+                          as a form.
+                        maxLength: 1024
+                        nullable: true
                         type: string
                       onURL:
                         description: URL that switches the outlet on.
@@ -2733,7 +2795,7 @@ spec:
                         nullable: true
                         type: string
                       stateURL:
-                        description: "URL that returns the state: `on`, `true` or `1`, or else `off`, `false` or `0`."
+                        description: "URL that returns the state: `on`, `true`, `1` or `running`, or else `off`, `false`, `0` or `stopped`."
                         maxLength: 1024
                         pattern: ^https?://[^\s]+$
                         type: string
@@ -2773,9 +2835,106 @@ spec:
                         minimum: 1.0
                         nullable: true
                         type: integer
+                      privilegeLevel:
+                        description: "The rights of the account: `ADMINISTRATOR`, which is the default, or `OPERATOR`."
+                        enum:
+                        - ADMINISTRATOR
+                        - OPERATOR
+                        nullable: true
+                        type: string
                     required:
                     - host
                     type: object
+                  outlets:
+                    description: >-
+                      The plugs of a machine with several power supplies, each like `http`. The
+                      machine is off only if all of them are.
+                    items:
+                      description: >-
+                        The requests to a smart plug. In URLs, bodies and headers, `{username}`,
+                        `{password}` and `{token}` stand for the credentials.
+                      properties:
+                        certificateFingerprint:
+                          description: Takes the place of `power.certificateFingerprint` for this plug.
+                          nullable: true
+                          pattern: ^([0-9A-Fa-f]{2}:?){32}$
+                          type: string
+                        headers:
+                          additionalProperties:
+                            type: string
+                          description: Headers for every request.
+                          maxProperties: 16
+                          type: object
+                        id:
+                          description: The ID that the plug must report. Without it, the first one is pinned.
+                          maxLength: 128
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        idField:
+                          description: The field with the ID, in the response to `idURL` or else to `stateURL`.
+                          nullable: true
+                          type: string
+                        idURL:
+                          description: >-
+                            URL that returns an ID of the plug, such as its MAC address. NICO knows those
+                            of Shelly and Tasmota.
+                          maxLength: 1024
+                          nullable: true
+                          pattern: ^https?://[^\s]+$
+                          type: string
+                        method:
+                          description: >-
+                            The method for `onURL` and `offURL`. Defaults to `GET`, with which the other
+                            URLs are always requested.
+                          enum:
+                          - GET
+                          - POST
+                          - PUT
+                          - PATCH
+                          nullable: true
+                          type: string
+                        offBody:
+                          description: The body for `offURL`.
+                          maxLength: 1024
+                          nullable: true
+                          type: string
+                        offURL:
+                          description: URL that switches the outlet off.
+                          maxLength: 1024
+                          pattern: ^https?://[^\s]+$
+                          type: string
+                        onBody:
+                          description: >-
+                            The body for `onURL`. It is sent as JSON if it is a JSON object, and otherwise
+                            as a form.
+                          maxLength: 1024
+                          nullable: true
+                          type: string
+                        onURL:
+                          description: URL that switches the outlet on.
+                          maxLength: 1024
+                          pattern: ^https?://[^\s]+$
+                          type: string
+                        stateField:
+                          description: >-
+                            The field with the state, if the response is JSON. Separate nested fields with
+                            dots.
+                          nullable: true
+                          type: string
+                        stateURL:
+                          description: "URL that returns the state: `on`, `true`, `1` or `running`, or else `off`, `false`, `0` or `stopped`."
+                          maxLength: 1024
+                          pattern: ^https?://[^\s]+$
+                          type: string
+                      required:
+                      - offURL
+                      - onURL
+                      - stateURL
+                      type: object
+                    maxItems: 8
+                    minItems: 1
+                    type: array
                   redfish:
                     description: A BMC with Redfish.
                     nullable: true
@@ -2788,6 +2947,18 @@ spec:
                     required:
                     - address
                     type: object
+                  requestTimeout:
+                    description: >-
+                      Time that the device has for one request. Defaults to `60s` for a BMC, and to
+                      `10s` for a plug.
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
+                    type: string
+                  shutdownTimeout:
+                    description: |-
+                      Time that the host has to shut down before its power is cut. Defaults to `5m` for a BMC, which reports the end, and to `2m`
+                      for a plug.
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
+                    type: string
                   wakeOnLan:
                     description: Wake-on-LAN, which can only switch on.
                     nullable: true
@@ -2808,8 +2979,8 @@ spec:
                     type: object
                 type: object
                 x-kubernetes-validations:
-                - message: power needs exactly one of redfish, ipmi, http and wakeOnLan
-                  rule: "[has(self.redfish), has(self.ipmi), has(self.http), has(self.wakeOnLan)].exists_one(it, it)"
+                - message: power needs exactly one of redfish, ipmi, http, outlets and wakeOnLan
+                  rule: "[has(self.redfish), has(self.ipmi), has(self.http), has(self.outlets), has(self.wakeOnLan)].exists_one(it, it)"
               proxyJump:
                 description: |-
                   Jump hosts through which the operator connects to the machine, as with `ssh -J`. The
@@ -3106,8 +3277,18 @@ spec:
                     description: The reason why the state is unknown.
                     nullable: true
                     type: string
+                  ownHost:
+                    description: Whether NICO itself runs on the machine, and so never cuts its power.
+                    type: boolean
                   seenOffAt:
                     description: Time at which the machine was last seen to be off. Absent in other states.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  since:
+                    description: >-
+                      Time at which the state last changed, or at which NICO's own host booted if
+                      that is later.
                     format: date-time
                     nullable: true
                     type: string
@@ -3117,6 +3298,15 @@ spec:
                     - PoweredOn
                     - PoweredOff
                     - Unknown
+                    type: string
+                  trust:
+                    default: Unverified
+                    description: The evidence that the device belongs to this machine.
+                    enum:
+                    - Unverified
+                    - Identified
+                    - Verified
+                    - Revoked
                     type: string
                 required:
                 - state
@@ -3186,11 +3376,14 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, the removal or defragmentation of an etcd member, joining a cluster, or switching its power."
+        description: "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, the removal or defragmentation of an etcd member, joining a cluster, a drain for maintenance, a shutdown, or switching its power."
         properties:
           spec:
             description: The operation to run, and its target Machine.
             properties:
+              drain:
+                description: "For `Reboot` and `RestartKubernetes`: whether the Node is drained first."
+                type: boolean
               etcdMember:
                 description: |-
                   For `RemoveEtcdMember`: the hexadecimal ID of the member, as shown in the cluster's
@@ -3198,6 +3391,11 @@ spec:
                 maxLength: 16
                 nullable: true
                 pattern: ^[0-9a-f]+$
+                type: string
+              haltedAt:
+                description: "For `PowerOn`: the time at which the host was shut down. If it has not returned although its plug is on, that is cycled."
+                format: date-time
+                nullable: true
                 type: string
               immediate:
                 description: "For `PowerOff` and `PowerCycle`: whether the power is cut without shutting the host down first."
@@ -3250,6 +3448,27 @@ spec:
                   For `RestartKubernetes`: whether kubeadm first renews the certificates of a control plane node.
                   The other distributions do that by themselves when they start.
                 type: boolean
+              shutdown:
+                description: "For `ShutDown`: the step, and its deadline."
+                nullable: true
+                properties:
+                  deadline:
+                    description: >-
+                      For `Schedule`, the time of the shutdown. For the others, the time at which the
+                      remaining containers are killed.
+                    format: date-time
+                    type: string
+                  step:
+                    description: The step.
+                    enum:
+                    - Schedule
+                    - StopPods
+                    - Halt
+                    type: string
+                required:
+                - deadline
+                - step
+                type: object
               type:
                 description: |-
                   Type of the operation. If the Machine belongs to a cluster, every type but `Join` and `PowerOn` waits until
@@ -3263,6 +3482,8 @@ spec:
                 - PowerOn
                 - PowerOff
                 - PowerCycle
+                - Maintenance
+                - ShutDown
                 type: string
             required:
             - machineRef
@@ -3277,6 +3498,8 @@ spec:
               rule: (self.type == 'RemoveEtcdMember') == has(self.etcdMember)
             - message: join is required for the type Join, and not allowed for other types
               rule: (self.type == 'Join') == has(self.join)
+            - message: shutdown is required for the type ShutDown, and not allowed for other types
+              rule: (self.type == 'ShutDown') == has(self.shutdown)
             - message: >-
                 a machine cannot join through itself; join.through must name a control plane
                 that has joined
@@ -3351,6 +3574,9 @@ spec:
                 description: The result, or the reason for waiting.
                 nullable: true
                 type: string
+              ownHost:
+                description: Whether NICO itself runs on the host.
+                type: boolean
               phase:
                 description: The progress of an operation.
                 enum:
@@ -3361,7 +3587,9 @@ spec:
                 nullable: true
                 type: string
               poweredOffAt:
-                description: Time at which a `PowerCycle` saw the machine off.
+                description: >-
+                  Time at which the machine was seen off, or at which a `ShutDown` told it to
+                  power off.
                 format: date-time
                 nullable: true
                 type: string

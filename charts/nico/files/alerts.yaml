@@ -17,6 +17,7 @@ groups:
         expr: >-
           max by (namespace, cluster) (nico_cluster_control_plane_nodes{status="total"})
           - max by (namespace, cluster) (nico_cluster_control_plane_nodes{status="ready"}) > 0
+          unless max by (namespace, cluster) (nico_cluster_stopped_machines) > 0
         for: 15m
         labels: {severity: critical}
         annotations:
@@ -25,6 +26,7 @@ groups:
         expr: >-
           max by (namespace, cluster) (nico_cluster_worker_nodes{status="total"})
           - max by (namespace, cluster) (nico_cluster_worker_nodes{status="ready"}) > 0
+          unless max by (namespace, cluster) (nico_cluster_stopped_machines) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -33,12 +35,16 @@ groups:
         expr: >-
           max by (namespace, cluster) (nico_rollout_nodes{state="changing"}) > 0
           unless max by (namespace, cluster) (changes(nico_rollout_nodes{state="updated"}[30m])) > 0
+          unless max by (namespace, cluster) (nico_cluster_stopped_machines) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: "A rollout is stalled. See `nico plan -n {{ $labels.namespace }} {{ $labels.cluster }}`."
       - alert: NicoMachinesUnreachable
-        expr: max by (namespace) (nio_machines_total - nio_machines_discoverable) > 0
+        expr: >-
+          max by (namespace) (nio_machines_total - nio_machines_discoverable) > 0
+          unless sum by (namespace) (max by (namespace, cluster) (nico_cluster_stopped_machines))
+          >= max by (namespace) (nio_machines_total - nio_machines_discoverable)
         for: 30m
         labels: {severity: warning}
         annotations:

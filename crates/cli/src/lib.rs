@@ -129,6 +129,8 @@ enum Command {
     Notify(clusters::notify::Arguments),
     Override(clusters::override_windows::Arguments),
     Restart(clusters::restart::Arguments),
+    Stop(clusters::stop::StopArguments),
+    Start(clusters::stop::StartArguments),
     RotateToken(clusters::rotate_token::Arguments),
     Etcd(Box<etcd::Arguments>),
     Delete(clusters::delete::Arguments),
@@ -236,6 +238,8 @@ pub fn nico() -> ExitCode {
             block_on(clusters::override_windows::run(arguments)).map(done)
         }
         Command::Restart(arguments) => block_on(clusters::restart::run(arguments)).map(done),
+        Command::Stop(arguments) => block_on(clusters::stop::stop(arguments)),
+        Command::Start(arguments) => block_on(clusters::stop::start(arguments)),
         Command::RotateToken(arguments) => {
             block_on(clusters::rotate_token::run(arguments)).map(done)
         }

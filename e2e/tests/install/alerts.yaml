@@ -54,6 +54,22 @@ tests:
           - {labels: '{alertname="NicoKubeconfigExpiring"}', value: 1}
           - {labels: '{alertname="NicoBackupFailing"}', value: 1}
           - {labels: '{alertname="NicoEtcdNearlyFull"}', value: 1}
+  - name: a cluster that is stopped
+    interval: 1m
+    input_series:
+      - {series: 'nico_operator_info', values: 1x120}
+      - {series: 'nico_cluster_stopped_machines', values: 5x120}
+      - {series: 'nico_cluster_control_plane_nodes{status="total"}', values: 3x120}
+      - {series: 'nico_cluster_control_plane_nodes{status="ready"}', values: 0x120}
+      - {series: 'nico_cluster_worker_nodes{status="total"}', values: 2x120}
+      - {series: 'nico_cluster_worker_nodes{status="ready"}', values: 0x120}
+      - {series: 'nico_rollout_nodes{state="changing"}', values: 1x120}
+      - {series: 'nio_machines_total', values: 6x120}
+      - {series: 'nio_machines_discoverable', values: 1x120}
+    promql_expr_test:
+      - expr: max by (alertname) (max_over_time(ALERTS{alertstate="firing"}[2h]))
+        eval_time: 2h
+        exp_samples: []
   - name: a reboot that nobody does
     interval: 4m
     input_series:

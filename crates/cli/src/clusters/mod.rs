@@ -12,6 +12,7 @@ pub(crate) mod release;
 pub(crate) mod restart;
 pub(crate) mod rollback;
 pub(crate) mod rotate_token;
+pub(crate) mod stop;
 
 use std::str::FromStr;
 use std::time::Duration;

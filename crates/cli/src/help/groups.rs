@@ -41,6 +41,8 @@ pub(crate) const LISTED: &[Group] = &[
             "approve",
             "override",
             "restart",
+            "stop",
+            "start",
             "rotate-token",
             "etcd",
             "delete",

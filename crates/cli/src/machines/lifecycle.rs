@@ -3,6 +3,7 @@
 use clap::Args;
 use kube::ResourceExt;
 use nico_api::Machine;
+use nico_api::machine_operation::OperationType;
 use nico_api::names::MachineName;
 use nico_enrolment::{Removal, edits};
 
@@ -12,8 +13,8 @@ use crate::output::Screen;
 
 /// Start or end the maintenance of machines.
 ///
-/// NICO still probes a machine in maintenance, but does not change it or select it for a cluster. Its Node is not
-/// drained. This also works for machines that are managed from Git, and the next sync does not undo it.
+/// NICO still probes a machine in maintenance, but does not change it or select it for a cluster. Its Node is drained
+/// only with `--drain`. This also works for machines that are managed from Git, and the next sync does not undo it.
 #[derive(Args)]
 pub(super) struct Maintenance {
     /// Name of a Machine.
@@ -22,6 +23,9 @@ pub(super) struct Maintenance {
     /// End the maintenance.
     #[arg(long)]
     off: bool,
+    /// First pass the disruption check and drain the Node. It is uncordoned when the maintenance has ended and it is Ready.
+    #[arg(long, conflicts_with = "off")]
+    drain: bool,
     #[command(flatten)]
     connection: Connection,
 }
@@ -56,6 +60,13 @@ pub(super) async fn maintenance(arguments: &Maintenance) -> anyhow::Result<()> {
     }
     for name in names {
         let is_on = !arguments.off;
+        if arguments.drain {
+            management
+                .fleet()
+                .await?
+                .drain(name, OperationType::Maintenance, Screen::remark)
+                .await?;
+        }
         let machine = edits::set_maintenance(&management.api(), name, is_on).await?;
         let note = format!("set maintenance to {is_on}");
         management

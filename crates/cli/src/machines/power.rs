@@ -46,6 +46,8 @@ enum Action {
     Off,
     /// Switch the machine off, and on again.
     Cycle,
+    /// Cycle the power, and check that the host follows, so that NICO may use the device by itself.
+    Verify,
     /// Tell NICO that a machine without power control is off, so that its Pods start elsewhere.
     ConfirmOff,
 }
@@ -70,6 +72,19 @@ pub(super) async fn run(arguments: &Power) -> anyhow::Result<()> {
         Action::On => OperationType::PowerOn,
         Action::Off => OperationType::PowerOff,
         Action::Cycle => OperationType::PowerCycle,
+        Action::Verify => {
+            ensure!(
+                !force,
+                "only a host that is shut down can verify its device; omit --force"
+            );
+            announce(
+                &[format!("{name} will be shut down and power-cycled.")],
+                "Continue?",
+                yes,
+            )?;
+            fleet.verify_power(name, Screen::remark).await?;
+            return Ok(Screen::new().say(&format!("The power control of {name} is verified."))?);
+        }
         Action::ConfirmOff => {
             let risk = format!(
                 "If {name} is still running, its Pods will run twice, and may damage their data."

@@ -5,6 +5,7 @@ use std::process::ExitCode;
 
 use anyhow::ensure;
 use clap::{Args, Subcommand};
+use nico_api::machine_operation::OperationType;
 use nico_api::names::MachineName;
 use nico_ssh::{Input, Terminal, quote};
 use ratatui::crossterm::terminal;
@@ -49,13 +50,18 @@ pub(super) enum Command {
         #[arg(long, value_name = "NUMBER")]
         tail: Option<u32>,
     },
-    /// Reboot a machine without draining its Node.
+    /// Reboot a machine.
+    ///
+    /// Its Node is drained only with `--drain`.
     Reboot {
         #[command(flatten)]
         target: Target,
         /// Reboot immediately, without checking that the cluster tolerates losing the node.
         #[arg(long)]
         force: bool,
+        /// Drain the Node first, and wait for the host. The Node is uncordoned when it is healthy again.
+        #[arg(long, conflicts_with = "force")]
+        drain: bool,
         /// Skip the confirmation prompt.
         #[arg(long, short)]
         yes: bool,
@@ -116,14 +122,28 @@ pub(super) async fn run(command: Command) -> anyhow::Result<ExitCode> {
             words.extend(follow.then(|| "--follow".to_owned()));
             target.attach(&line(&words), Stdin::Closed).await
         }
-        Command::Reboot { target, force, yes } => {
+        Command::Reboot {
+            target,
+            force,
+            drain,
+            yes,
+        } => {
             let (fleet, name) = (target.connection.fleet_for_changes().await?, target.machine);
-            ensure!(
-                yes || is_meant(&format!("Reboot {name} without draining it?"))?,
-                "canceled; nothing was changed"
-            );
-            fleet.reboot(name.as_str(), force).await?;
-            Screen::new().say(&format!("{name} is rebooting"))?;
+            let question = if drain {
+                format!("Drain and reboot {name}?")
+            } else {
+                format!("Reboot {name} without draining it?")
+            };
+            ensure!(yes || is_meant(&question)?, "canceled; nothing was changed");
+            if drain {
+                let result = fleet
+                    .drain(name.as_str(), OperationType::Reboot, Screen::remark)
+                    .await?;
+                Screen::new().say(&format!("{result}."))?;
+            } else {
+                fleet.reboot(name.as_str(), force).await?;
+                Screen::new().say(&format!("{name} is rebooting"))?;
+            }
             Ok(ExitCode::SUCCESS)
         }
     }

@@ -76,6 +76,8 @@ pub enum Trigger {
     Removal,
     /// A restore is about to replace the data.
     Restore,
+    /// The cluster is about to be stopped.
+    Stop,
 }
 
 /// The progress of a backup, and then its contents and location.

@@ -76,11 +76,32 @@ pub const MANAGED_SETTINGS: &str = "nico.homystack.com/managed-settings";
 /// Taint with which a Node registers if its cluster has `startupTaint`. NICO replaces it with the declared taints.
 pub const UNINITIALIZED: &str = "nico.homystack.com/uninitialized";
 
+/// Taint that NICO gives the Node of a machine that is off.
+pub const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
+
 /// Annotation on a KubernetesCluster while `nico notify` runs: the ID of the test notification.
 pub const TEST_NOTIFICATION: &str = "nico.homystack.com/test-notification";
 
-/// Annotation on a Machine: the address of its power control, and the fingerprint of the certificate that is pinned for it.
+/// Annotation on a Machine: a line for each address of its power control, with the fingerprint of its pinned certificate.
 pub const POWER_CERTIFICATE: &str = "nio.homystack.com/power-certificate";
+
+/// Annotation on a Machine: a line for each of its plugs, with the address and the pinned ID.
+pub const POWER_ID: &str = "nio.homystack.com/power-id";
+
+/// Annotation on a Machine: a hash of the outlets whose power cycle the host has followed.
+pub const POWER_VERIFIED: &str = "nio.homystack.com/power-verified";
+
+/// Annotation on a Machine: the way in which its power control has contradicted the host. The next verification removes it.
+pub const POWER_REVOKED: &str = "nio.homystack.com/power-revoked";
+
+/// Annotation on a Machine: the progress of the last request to switch its power, as JSON.
+pub const POWER_SWITCH: &str = "nio.homystack.com/power-switch";
+
+/// Annotation with the value `true` that accompanies [`MAINTENANCE`]: the Node stays cordoned, and counts as unavailable.
+pub const DRAINED: &str = "nico.homystack.com/drained";
+
+/// Annotation on a KubernetesCluster from `nico stop` until the cluster is back: the request and its progress, as JSON.
+pub const STOP: &str = "nico.homystack.com/stop";
 
 /// Annotation on a Machine: the time (RFC 3339) at which a user confirmed that it is off. It counts for ten minutes.
 pub const CONFIRMED_OFF: &str = "nico.homystack.com/confirmed-off";

@@ -11,7 +11,7 @@
 //! - [`git_sync`]: `GitSync`, a directory of manifests that `nico server` keeps applied
 //! - [`node_change`]: the record of a node's update, restart, reboot or removal
 //! - [`settings`]: changes to a control plane that act on the whole cluster
-//! - [`remediation`]: the automatic repair of unhealthy nodes
+//! - [`remediation`]: the automatic repair of unhealthy nodes; [`power_switch`]: the record of a request to switch a machine's power
 //! - [`condition`], [`reason`]: Kubernetes conditions and their reasons
 //! - [`labels`], [`names`], [`references`]: labels, annotations, validated names, object references
 //! - [`explanation`]: the state of a cluster in words; [`log`]: the Secret with the log of a failure
@@ -38,6 +38,7 @@ pub mod netboot;
 pub mod nixos_configuration;
 pub mod node_change;
 pub mod operator;
+pub mod power_switch;
 pub mod reason;
 pub mod references;
 pub mod remediation;

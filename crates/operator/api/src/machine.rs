@@ -18,7 +18,9 @@ use crate::references::{PasswordReference, SecretReference};
 use crate::{condition, labels};
 pub use facts::{Disk, Facts, NixosFacts, OperatingSystem, TrialState, retain_identifying};
 pub use node::{NodeSettings, Taint, TaintEffect};
-pub use power::{BootMode, Ipmi, Plug, Power, PowerState, PowerStatus, Redfish, WakeOnLan};
+pub use power::{
+    Addresses, BootMode, Ipmi, Plug, Power, PowerState, PowerStatus, PowerTrust, Redfish, WakeOnLan,
+};
 
 /// The address and SSH credentials of a host.
 #[derive(CustomResource, KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -293,6 +295,35 @@ impl Machine {
     /// Returns the last known state of the power.
     pub fn power_state(&self) -> PowerState {
         self.power().map(|it| it.state).unwrap_or_default()
+    }
+
+    /// Returns the evidence that the power control belongs to this machine.
+    pub fn power_trust(&self) -> PowerTrust {
+        match self.power_doubt() {
+            Some(_) => PowerTrust::Revoked,
+            None => self.power().map(|it| it.trust).unwrap_or_default(),
+        }
+    }
+
+    /// Returns the reason why the trust in the power control was revoked.
+    pub fn power_doubt(&self) -> Option<&str> {
+        self.spec.power.as_ref()?;
+        kube::ResourceExt::annotations(self)
+            .get(labels::POWER_REVOKED)
+            .map(String::as_str)
+    }
+
+    /// Whether a BMC that is known to be the machine's own reports that the host runs.
+    pub fn is_reported_running(&self) -> bool {
+        self.spec.power.iter().any(|it| it.is_bmc())
+            && self.power_state() == PowerState::PoweredOn
+            && self.power_trust().is_proven()
+    }
+
+    /// Whether the machine is in maintenance, and out of service for that.
+    pub fn is_drained_for_maintenance(&self) -> bool {
+        self.is_in_maintenance()
+            && kube::ResourceExt::annotations(self).contains_key(labels::DRAINED)
     }
 
     /// Whether the last probe over SSH has succeeded. Unlike [`Self::is_discoverable`], this has no grace period.

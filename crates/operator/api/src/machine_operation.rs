@@ -23,7 +23,7 @@ use crate::{condition, labels};
     derive = "Default",
     derive = "PartialEq",
     doc = "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, the \
-     removal or defragmentation of an etcd member, joining a cluster, or switching its power.",
+     removal or defragmentation of an etcd member, joining a cluster, a drain for maintenance, a shutdown, or switching its power.",
     printcolumn(
         name = "Machine",
         type_ = "string",
@@ -61,6 +61,8 @@ use crate::{condition, labels};
         .message("etcdMember is required for the type RemoveEtcdMember, and not allowed for other types"),
     validation = Rule::new("(self.type == 'Join') == has(self.join)")
         .message("join is required for the type Join, and not allowed for other types"),
+    validation = Rule::new("(self.type == 'ShutDown') == has(self.shutdown)")
+        .message("shutdown is required for the type ShutDown, and not allowed for other types"),
     validation = Rule::new("!has(self.join) || self.join.through.name != self.machineRef.name")
         .message("a machine cannot join through itself; join.through must name a control plane that has joined")
 )]
@@ -92,6 +94,38 @@ pub struct MachineOperationSpec {
     /// For `PowerOn` and `PowerCycle`: whether the BMC boots the machine from the network once.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub netboot: bool,
+
+    /// For `Reboot` and `RestartKubernetes`: whether the Node is drained first.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub drain: bool,
+
+    /// For `PowerOn`: the time at which the host was shut down. If it has not returned although its plug is on, that is cycled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub halted_at: Option<Time>,
+
+    /// For `ShutDown`: the step, and its deadline.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shutdown: Option<Shutdown>,
+}
+
+/// One step in the shutdown of a host.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Shutdown {
+    /// The step.
+    pub step: ShutdownStep,
+    /// For `Schedule`, the time of the shutdown. For the others, the time at which the remaining containers are killed.
+    pub deadline: Time,
+}
+
+/// The steps in the shutdown of a host, in order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum ShutdownStep {
+    /// The host gets a timer, so that it also shuts down without NICO. The other steps act only on a host with that timer.
+    Schedule,
+    /// Kubernetes stops, and so do the containers apart from those of the network and the storage.
+    StopPods,
+    /// The remaining containers stop, and the host powers off.
+    Halt,
 }
 
 /// How a machine joins its cluster.
@@ -135,6 +169,10 @@ pub enum OperationType {
     PowerOff,
     /// Switches the machine off, and on again.
     PowerCycle,
+    /// Drains the machine's Node, and puts the Machine in maintenance. The Node is uncordoned when that has ended.
+    Maintenance,
+    /// Takes one step in the shutdown of the host. A cluster creates these for `nico stop`, and approves no others.
+    ShutDown,
 }
 
 /// The progress and the result of an operation.
@@ -157,9 +195,12 @@ pub struct MachineOperationStatus {
     /// determine whether the host has already rebooted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot_id: Option<String>,
-    /// Time at which a `PowerCycle` saw the machine off.
+    /// Time at which the machine was seen off, or at which a `ShutDown` told it to power off.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub powered_off_at: Option<Time>,
+    /// Whether NICO itself runs on the host.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub own_host: bool,
     /// Conditions `Complete` and `Failed`, as for a Job. Their reason is the phase.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "crate::schema::conditions")]
@@ -233,8 +274,16 @@ impl OperationType {
     /// Whether the operation takes the host's node down.
     pub fn is_disruptive(self) -> bool {
         match self {
-            Self::Reboot | Self::RestartKubernetes | Self::PowerOff | Self::PowerCycle => true,
-            Self::RemoveEtcdMember | Self::Join | Self::DefragmentEtcd | Self::PowerOn => false,
+            Self::Reboot
+            | Self::RestartKubernetes
+            | Self::PowerOff
+            | Self::PowerCycle
+            | Self::Maintenance => true,
+            Self::RemoveEtcdMember
+            | Self::Join
+            | Self::DefragmentEtcd
+            | Self::PowerOn
+            | Self::ShutDown => false,
         }
     }
 }

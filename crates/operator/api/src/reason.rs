@@ -218,6 +218,9 @@ reasons! {
         SettingNotApproved = "The commit changes a setting that cannot be changed node by node, and waits for `nico approve`.",
         ManagedByAnotherServer = "Another NICO server or operator has taken a host over, so this one does not change the cluster.",
         Restoring = "An EtcdRestore is rebuilding the control plane.",
+        Stopping = "The hosts are shutting down for `nico stop`.",
+        Stopped = "The cluster is stopped until `nico start`, or until its hosts are switched on.",
+        Starting = "The hosts of a stopped cluster are returning.",
         Deleting = "The cluster is being deleted.",
         InternalError = "The operator encountered an unexpected state.",
     }

@@ -7,8 +7,9 @@ use kube::core::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::labels;
 use crate::machine::Machine;
+use crate::machine::conditions::NEEDS_CLEANUP;
+use crate::{condition, labels};
 
 /// Settings for the repair of unhealthy nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -96,6 +97,18 @@ pub struct Record {
     pub last: Option<(Step, Timestamp)>,
     /// The number of recent failures that have led to a step.
     pub repairs: i32,
+    /// Whether the state of the cluster forbids the next step.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub suspended: bool,
+    /// The end of the last suspension, from which the timeouts count anew.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resumed_at: Option<Timestamp>,
+    /// Whether the power cycle was skipped, because the device could not be used.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub skipped_cut: bool,
+    /// The other machines that were not serving when the power was cut.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub down_before: Vec<String>,
 }
 
 impl Record {
@@ -106,6 +119,20 @@ impl Record {
             .get(labels::REMEDIATION)
             .and_then(|it| serde_json::from_str(it).ok())
             .unwrap_or_default()
+    }
+
+    /// Returns the cluster that has replaced a machine, if that runs again with its old system and no user is working on it.
+    pub fn returned_to(machine: &Machine) -> Option<String> {
+        let is_back = machine.responds()
+            && !machine.has_configuration()
+            && !machine.is_in_maintenance()
+            && machine.label(labels::CLUSTER).is_none()
+            && machine.status.iter().any(|it| {
+                it.recorded_configuration.is_some()
+                    && condition::is_true(&it.conditions, NEEDS_CLEANUP)
+            });
+        let record = is_back.then(|| Self::of(machine))?;
+        (record.step() == Some(Step::Replace)).then_some(record.cluster)
     }
 
     /// The value of the annotation; `None` if there is nothing to remember.

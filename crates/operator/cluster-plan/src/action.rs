@@ -5,6 +5,7 @@ mod description;
 mod node_edit;
 
 use k8s_openapi::jiff::Timestamp;
+use nico_api::kubernetes_cluster::Stop;
 use nico_api::names::MachineName;
 use nico_api::remediation::Record;
 use nico_api::{EtcdBackup, MachineOperation, NixosConfiguration};
@@ -271,6 +272,17 @@ pub enum Action {
         /// The NixosConfiguration that is marked first, so that its removal does not reset the host.
         abandoned: Option<String>,
     },
+    /// Revokes the trust in the power control of a machine.
+    DistrustPower {
+        /// The machine.
+        machine: MachineName,
+        /// The observation that contradicts the device.
+        cause: String,
+    },
+    /// Creates a MachineOperation that takes one step in the shutdown of a host.
+    RequestShutdown(Box<MachineOperation>),
+    /// Stores the progress of a stop, or ends it, unless the cluster has changed since it was read.
+    RecordStop(Option<Stop>),
     /// Allows a MachineOperation to start.
     ApproveOperation {
         /// The machine.

@@ -112,6 +112,21 @@ pub fn plan(observed: &Observed, intervals: &Intervals, now: Timestamp) -> Plan 
             status,
         };
     }
+    if let Some(stop) = observed
+        .cluster
+        .stop()
+        .filter(|_| observed.restore.is_none())
+    {
+        let progress = steps::stop::next(&inventory, &assessment.members, &stop, now);
+        return Plan {
+            status: status::while_stopped(observed, &progress, now),
+            actions: progress.actions,
+            to_examine: vec![],
+            requeue_after: stop
+                .stopped_at
+                .map_or(intervals.starting, |_| intervals.unready),
+        };
+    }
     let expiry = rollback::expiry(observed).filter(|_| has_finalizer(observed));
     // Each of these two needs the cluster as it was read.
     let mut actions =

@@ -129,6 +129,11 @@ impl<'a> Executor<'a> {
             Action::RequestBackup(backup) => self.create_if_absent(&**backup).await,
             Action::RemoveFinalizer => self.set_finalizer(false).await,
             Action::EndRollback => self.annotate_cluster(labels::ROLLBACK, None).await,
+            Action::RecordStop(stop) => {
+                self.annotate_cluster(labels::STOP, stop.as_ref().map(|it| json!(it).to_string()))
+                    .await
+            }
+            Action::DistrustPower { machine, cause } => self.distrust_power(machine, cause).await,
             Action::KeepApprovals(machines) => {
                 let names = (!machines.is_empty()).then(|| machines.join(" "));
                 self.annotate_cluster(labels::APPROVED_REMOVALS, names)
@@ -225,6 +230,7 @@ impl<'a> Executor<'a> {
             }
             Action::RemoveEtcdMember { operation, .. }
             | Action::RequestRepair { operation, .. }
+            | Action::RequestShutdown(operation)
             | Action::RequestJoin { operation, .. }
             | Action::RequestDefragmentation { operation, .. }
             | Action::RequestRestart { operation, .. } => self.create_if_absent(&**operation).await,

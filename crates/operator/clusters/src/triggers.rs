@@ -104,10 +104,19 @@ fn fingerprint(guard: &GuardedMachine) -> u64 {
         claimant_uid(machine).hash(&mut hasher);
         machine.is_discoverable().hash(&mut hasher);
         machine.moved_to().hash(&mut hasher);
-        (machine.power_state(), machine.responds()).hash(&mut hasher);
-        [labels::CONFIRMED_OFF, labels::REMEDIATION]
-            .map(|it| machine.annotations().get(it))
+        (
+            machine.power_state(),
+            machine.power_trust(),
+            machine.responds(),
+        )
             .hash(&mut hasher);
+        [
+            labels::CONFIRMED_OFF,
+            labels::REMEDIATION,
+            labels::POWER_SWITCH,
+        ]
+        .map(|it| machine.annotations().get(it))
+        .hash(&mut hasher);
         machine.is_in_maintenance().hash(&mut hasher);
         machine.has_configuration().hash(&mut hasher);
         condition::is_true(conditions, NEEDS_CLEANUP).hash(&mut hasher);

@@ -255,7 +255,10 @@ pub async fn set_maintenance(
             "cannot end the maintenance of {name}: it is pending; run `nico machines accept {name}`"
         )));
     }
-    let patch = switch(&machine, "maintenance", MAINTENANCE, is_on)?;
+    let mut patch = switch(&machine, "maintenance", MAINTENANCE, is_on)?;
+    if !is_on {
+        patch["metadata"]["annotations"][nico_api::labels::DRAINED] = Value::Null;
+    }
     merge(api, name, patch).await
 }
 

@@ -1,41 +1,54 @@
-//! Opens the power control of a Machine with its credentials and its pinned certificate, and records what it reports.
+//! Opens the power control of a Machine with its credentials and its pins, and records what it reports.
 
 use std::collections::BTreeMap;
 
+use futures::future::join_all;
 use k8s_openapi::api::core::v1::Secret;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, ResourceExt};
 use nico_api::Machine;
-use nico_api::labels::POWER_CERTIFICATE;
-use nico_api::machine::{BootMode, Power, PowerState, PowerStatus};
+use nico_api::labels::{POWER_CERTIFICATE, POWER_ID};
+use nico_api::machine::{Addresses, BootMode, Plug, Power, PowerStatus};
 use nico_runtime::context::Context;
 use nico_runtime::events::{Event, EventKind};
-use serde_json::json;
+use nico_ssh::Access;
+use serde_json::{Value, json};
 use tokio::sync::watch;
 
-use crate::device::Device;
+use crate::answer::{Answer, Supply};
+use crate::device::{Device, Identification};
 use crate::error::Error;
-use crate::identity::outlet;
+use crate::host;
+use crate::identity::check_id;
 use crate::web::{Credentials, Web};
 
 /// Access to the power control of all Machines. [`PowerControl::monitor`] has to run.
 #[derive(Clone)]
 pub struct PowerControl {
     pub(crate) context: Context,
-    /// The outlet of each Machine by its [`key`], once all have been listed.
-    pub(crate) outlets: watch::Sender<Option<BTreeMap<String, String>>>,
+    pub(crate) access: Option<Access>,
+    /// The outlets of each Machine by its [`key`], once all have been listed.
+    pub(crate) outlets: watch::Sender<Option<BTreeMap<String, Addresses>>>,
 }
 
 /// A device that has just been asked.
 pub struct Reading {
-    device: Device,
+    /// The outlets that have answered.
+    outlets: Vec<Outlet>,
     boot_mode: Option<BootMode>,
-    /// Whether the device reports power; `None` for Wake-on-LAN.
+    supply: Supply,
+    /// Whether any outlet reports power; `None` for Wake-on-LAN.
     pub is_on: Option<bool>,
     /// The reason why the device may only switch on, and why its state is not trusted.
     pub limit: Option<Error>,
+}
+
+struct Outlet {
+    device: Device,
+    is_on: Option<bool>,
+    /// Whether it has proven its identity, or else the reason why it may only switch on.
+    is_identified: Result<bool, Error>,
 }
 
 pub(crate) fn key(machine: &impl ResourceExt) -> String {
@@ -47,35 +60,39 @@ pub(crate) fn key(machine: &impl ResourceExt) -> String {
 }
 
 impl Reading {
-    async fn take(machine: &Machine, power: &Power, web: Web) -> Result<Self, Error> {
-        let (device, identity) = Device::open(power, web, machine).await?;
-        let limit = match identity.and_then(|it| it.check(machine).err()) {
-            Some(error @ Error::WrongMachine { .. }) => return Err(error),
-            None if matches!(device, Device::Wake(_)) => {
-                Some("Wake-on-LAN can only switch on".into())
-            }
-            limit => limit,
-        };
-        Ok(Self {
-            is_on: device.is_on().await?,
-            device,
-            boot_mode: power.boot_mode,
-            limit,
-        })
-    }
-
     /// Switches the power, and waits for the new state.
     ///
     /// # Errors
     /// If the device fails, or is told to switch off despite its [`limit`](Self::limit).
     pub async fn switch(&self, on: bool, netboot: bool) -> Result<(), Error> {
-        if let Some(limit) = self.limit.clone().filter(|_| !on) {
-            return Err(limit);
-        }
-        if on && netboot {
-            self.device.boot_from_network(self.boot_mode).await?;
-        }
-        self.device.switch(on).await
+        // The outlets that work get their power, even if another one has not answered.
+        let limit = self
+            .limit
+            .clone()
+            .filter(|_| !on || self.supply == Supply::Partial);
+        let outlets = self.outlets.iter().filter(|_| on || limit.is_none());
+        let results = join_all(outlets.map(|it| async move {
+            if on && netboot {
+                it.device.boot_from_network(self.boot_mode).await?;
+            }
+            it.device.switch(on).await
+        }));
+        results.await.into_iter().chain(limit.map(Err)).collect()
+    }
+}
+
+pub(crate) fn answer(reading: &Result<Reading, Error>) -> Answer {
+    match reading {
+        Err(error) => Answer::failed(error.to_string()),
+        Ok(reading) => Answer {
+            supply: Some(reading.supply),
+            problem: reading.limit.as_ref().map(ToString::to_string),
+            is_identified: reading
+                .outlets
+                .iter()
+                .all(|it| it.is_identified == Ok(true)),
+            is_contradicted: false,
+        },
     }
 }
 
@@ -84,7 +101,17 @@ impl PowerControl {
     pub fn new(context: Context) -> Self {
         Self {
             context,
+            access: None,
             outlets: watch::Sender::default(),
+        }
+    }
+
+    /// Adds the access to the hosts. Without it, none is shut down before a cut, or compared with its device.
+    #[must_use]
+    pub fn with_hosts(self, access: Access) -> Self {
+        Self {
+            access: Some(access),
+            ..self
         }
     }
 
@@ -98,36 +125,68 @@ impl PowerControl {
             .power
             .as_ref()
             .ok_or("the Machine has no spec.power")?;
-        self.check_outlet(machine).await?;
+        self.read_device(machine, power).await
+    }
+
+    pub(crate) async fn read_device(
+        &self,
+        machine: &Machine,
+        power: &Power,
+    ) -> Result<Reading, Error> {
+        self.check_addresses(machine, power).await?;
         let credentials = self.credentials(machine, power).await?;
-        let url = power
-            .redfish
-            .as_ref()
-            .map(|it| &it.address)
-            .or(power.http.as_ref().map(|it| &it.state_url));
-        let address = format!(
-            "{} ",
-            url.and_then(|it| it.split('/').nth(2)).unwrap_or_default()
-        );
-        let pinned = machine
-            .annotations()
-            .get(POWER_CERTIFICATE)
-            .and_then(|it| it.strip_prefix(&address));
-        let trusted = power.certificate_fingerprint.as_deref().or(pinned);
-        let take = |fingerprint: &str| {
-            Box::pin(Reading::take(
-                machine,
-                power,
-                Web::new(credentials.clone(), fingerprint),
-            ))
+        let mut plugs = Vec::from_iter(power.plugs().map(Some));
+        plugs.extend(plugs.is_empty().then_some(None));
+        let (mut outlets, mut failure) = (vec![], None);
+        for plug in plugs {
+            match Box::pin(self.open(machine, power, plug, &credentials)).await {
+                Ok(outlet) => outlets.push(outlet),
+                Err(error) => failure = Some(error),
+            }
+        }
+        let are = |state| outlets.iter().all(|it| it.is_on == state);
+        let supply = match &failure {
+            Some(error) if outlets.is_empty() => return Err(error.clone()),
+            None if are(Some(true)) => Supply::On,
+            None if are(Some(false)) => Supply::Off,
+            None if are(None) => Supply::Unreported,
+            _ => Supply::Partial,
         };
-        match take(trusted.unwrap_or_default()).await {
+        Ok(Reading {
+            is_on: outlets.iter().filter_map(|it| it.is_on).max(),
+            limit: failure.or(outlets.iter().find_map(|it| it.is_identified.clone().err())),
+            boot_mode: power.boot_mode,
+            outlets,
+            supply,
+        })
+    }
+
+    async fn open(
+        &self,
+        machine: &Machine,
+        power: &Power,
+        plug: Option<&Plug>,
+        credentials: &Credentials,
+    ) -> Result<Outlet, Error> {
+        let url = plug
+            .map(|it| &it.state_url)
+            .or(power.redfish.as_ref().map(|it| &it.address));
+        let url = url.map_or("", String::as_str);
+        let address = url.split('/').nth(2).unwrap_or_default();
+        let declared = plug
+            .and_then(|it| it.certificate_fingerprint.as_deref())
+            .or(power.certificate_fingerprint.as_deref());
+        let trusted = declared.or(pinned(machine, POWER_CERTIFICATE, address));
+        let ask = |fingerprint: &str| {
+            let web = Web::new(credentials.clone(), fingerprint, power.request_timeout());
+            Box::pin(async move {
+                let (device, identification) = Device::open(power, plug, web, machine).await?;
+                Ok((device.is_on().await?, device, identification))
+            })
+        };
+        let (is_on, device, identification) = match ask(trusted.unwrap_or_default()).await {
             Err(Error::Certificate(first)) if trusted.is_none() => {
-                let patch = Patch::Merge(
-                    json!({"metadata": {"annotations": {POWER_CERTIFICATE: address + &first}}}),
-                );
-                self.machines(machine)
-                    .patch_metadata(&machine.name_any(), &parameters(), &patch)
+                self.pin(machine, POWER_CERTIFICATE, address, &first)
                     .await?;
                 self.publish(
                     machine,
@@ -136,10 +195,83 @@ impl PowerControl {
                     format!("pinned the certificate {first} on first use"),
                 )
                 .await;
-                take(&first).await
+                ask(&first).await
             }
             result => result,
-        }
+        }?;
+        let is_identified = match identification {
+            Identification::Host(identity) => match identity.check(machine) {
+                Err(error @ Error::WrongMachine { .. }) => return Err(error),
+                result => result.map(|()| true),
+            },
+            Identification::Own(_) if is_on.is_none() => {
+                Err("Wake-on-LAN can only switch on".into())
+            }
+            Identification::Own(id) => {
+                let expected = plug
+                    .and_then(|it| it.id.as_deref())
+                    .or(pinned(machine, POWER_ID, url));
+                check_id(address, id.as_deref(), expected)?;
+                if let Some(first) = id.as_ref().filter(|_| expected.is_none()) {
+                    self.pin(machine, POWER_ID, url, first).await?;
+                    self.publish(
+                        machine,
+                        EventKind::Normal,
+                        "PlugPinned",
+                        format!("pinned the ID {first} of the plug at {address} on first use"),
+                    )
+                    .await;
+                }
+                Ok(id.is_some())
+            }
+        };
+        Ok(Outlet {
+            device,
+            is_on,
+            is_identified,
+        })
+    }
+
+    /// Adds a pin, and drops those of addresses that are no longer in the spec.
+    async fn pin(
+        &self,
+        machine: &Machine,
+        annotation: &str,
+        address: &str,
+        value: &str,
+    ) -> kube::Result<()> {
+        let machine = self.machines(machine).get(&machine.name_any()).await?;
+        let spec = json!(machine.spec.power).to_string();
+        let lines = machine
+            .annotations()
+            .get(annotation)
+            .into_iter()
+            .flat_map(|it| it.lines());
+        let new = format!("{address} {value}");
+        let lines = lines
+            .filter(|it| {
+                it.split_once(' ')
+                    .is_some_and(|it| it.0 != address && spec.contains(it.0))
+            })
+            .chain([&*new]);
+        self.annotate(
+            &machine,
+            json!({annotation: Vec::from_iter(lines).join("\n")}),
+        )
+        .await
+        .map(drop)
+    }
+
+    /// Sets annotations, unless the Machine has changed since it was read.
+    pub(crate) async fn annotate(
+        &self,
+        machine: &Machine,
+        annotations: Value,
+    ) -> kube::Result<Machine> {
+        let patch = json!({"metadata": {"resourceVersion": machine.resource_version(), "annotations": annotations}});
+        self.machines(machine)
+            .patch(&machine.name_any(), &parameters(), &Patch::Merge(patch))
+            .await
     }
 
     /// Writes `status.power`. `is_intended` says that a user wants the machine off.
@@ -152,50 +284,58 @@ impl PowerControl {
         reading: &Result<Reading, Error>,
         is_intended: bool,
     ) -> kube::Result<()> {
-        let before = machine.power().cloned().unwrap_or_default();
-        let (state, message) = match reading {
-            Err(error)
-            | Ok(Reading {
-                limit: Some(error), ..
-            }) => (PowerState::Unknown, Some(error.to_string())),
-            Ok(Reading {
-                is_on: Some(false), ..
-            }) => (PowerState::PoweredOff, None),
-            Ok(_) => (PowerState::PoweredOn, None),
-        };
-        let is_off = state == PowerState::PoweredOff;
-        let after = PowerStatus {
-            state,
-            message,
-            seen_off_at: is_off.then(|| Time(Timestamp::now())),
-            intended: is_off && is_intended || before.intended && state != PowerState::PoweredOn,
-        };
-        if after == before {
-            return Ok(());
+        self.record_answer(machine, &answer(reading), is_intended)
+            .await
+            .map(drop)
+    }
+
+    pub(crate) async fn record_answer(
+        &self,
+        machine: &Machine,
+        answer: &Answer,
+        is_intended: bool,
+    ) -> kube::Result<Machine> {
+        let before = machine.status.as_ref().and_then(|it| it.power.as_ref());
+        let status = answer.status(machine, is_intended, Timestamp::now());
+        let after = machine.spec.power.as_ref().map(|_| PowerStatus {
+            own_host: host::is_own(machine),
+            // A power cut may have taken NICO down too.
+            since: status.since.max(host::booted_at()),
+            ..status
+        });
+        if after.as_ref() == before {
+            return Ok(machine.clone());
         }
-        let fields = json!({"state": state, "message": after.message, "seenOffAt": after.seen_off_at, "intended": after.intended.then_some(true)});
-        let status = json!({"power": machine.spec.power.as_ref().map(|_| fields)});
-        let patch = Patch::Merge(
-            json!({"metadata": {"resourceVersion": machine.resource_version()}, "status": status}),
-        );
-        self.machines(machine)
-            .patch_status(&machine.name_any(), &parameters(), &patch)
+        let mut fields = json!(after);
+        for name in json!(before)
+            .as_object()
+            .into_iter()
+            .flat_map(|it| it.keys())
+        {
+            fields
+                .as_object_mut()
+                .map(|it| it.entry(name).or_insert(Value::Null));
+        }
+        let patch = json!({"metadata": {"resourceVersion": machine.resource_version()}, "status": {"power": fields}});
+        let stored = self
+            .machines(machine)
+            .patch_status(&machine.name_any(), &parameters(), &Patch::Merge(patch))
             .await?;
-        if let Some(message) = after.message.filter(|_| {
-            machine
-                .spec
-                .power
-                .as_ref()
-                .is_some_and(|it| it.wake_on_lan.is_none())
-        }) {
+        if let Some(message) = after
+            .and_then(|it| it.message)
+            .filter(|_| answer.supply != Some(Supply::Unreported))
+        {
             self.publish(machine, EventKind::Warning, "PowerControlFailed", message)
                 .await;
         }
-        Ok(())
+        Ok(stored)
     }
 
-    async fn check_outlet(&self, machine: &Machine) -> Result<(), Error> {
-        let (own, mut outlets) = (outlet(machine), self.outlets.subscribe());
+    async fn check_addresses(&self, machine: &Machine, power: &Power) -> Result<(), Error> {
+        if let Some((field, problem)) = power.contradiction() {
+            return Err(Error::Other(format!("power.{field} {problem}")));
+        }
+        let (own, mut outlets) = (power.addresses(), self.outlets.subscribe());
         let outlets = outlets
             .wait_for(Option::is_some)
             .await
@@ -203,7 +343,7 @@ impl PowerControl {
         let other = outlets
             .iter()
             .flatten()
-            .find(|(name, it)| Some(*it) == own.as_ref() && **name != key(machine));
+            .find(|(name, it)| it.overlap(&own) && **name != key(machine));
         other.map_or(Ok(()), |(name, _)| Err(Error::Shared(name.clone())))
     }
 
@@ -220,16 +360,22 @@ impl PowerControl {
             .await?
             .ok_or_else(|| Error::Other(format!("Secret {name} does not exist")))?;
         let data = secret.data.unwrap_or_default();
-        let value = |key| match data.get(key) {
+        let spec = json!(power).to_string();
+        let is_needed = |key: &str| {
+            spec.contains(&format!("{{{key}}}")) || key != "token" && !spec.contains("{token}")
+        };
+        let value = |key: &str| match data.get(key) {
             Some(it) => Ok(String::from_utf8_lossy(&it.0)
                 .trim_start_matches('\u{feff}')
                 .trim_end_matches(['\r', '\n'])
                 .to_owned()),
+            None if !is_needed(key) => Ok(String::new()),
             None => Err(Error::Other(format!("Secret {name} has no key {key}"))),
         };
         Ok(Credentials {
             username: value("username")?,
             password: value("password")?,
+            token: value("token")?,
         })
     }
 
@@ -240,7 +386,7 @@ impl PowerControl {
         )
     }
 
-    async fn publish(
+    pub(crate) async fn publish(
         &self,
         machine: &Machine,
         kind: EventKind,
@@ -267,4 +413,12 @@ fn parameters() -> PatchParams {
         field_manager: Some("nio-power-controller".to_owned()),
         ..PatchParams::default()
     }
+}
+
+fn pinned<'a>(machine: &'a Machine, annotation: &str, address: &str) -> Option<&'a str> {
+    machine
+        .annotations()
+        .get(annotation)?
+        .lines()
+        .find_map(|it| it.strip_prefix(address)?.strip_prefix(' '))
 }

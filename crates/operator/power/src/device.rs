@@ -16,32 +16,47 @@ const POLLS: usize = 30;
 pub(crate) enum Device {
     Redfish(redfish::System),
     Ipmi(ipmi::Bmc),
-    Plug(Web, Plug),
+    Plug(Web, Box<Plug>),
     Wake(WakeOnLan),
 }
 
+/// The answer of a device to the question which one it is.
+pub(crate) enum Identification {
+    /// A BMC names its host.
+    Host(Identity),
+    /// A plug may have an ID.
+    Own(Option<String>),
+}
+
 impl Device {
-    /// Returns the device, with its identity if it is a BMC.
+    /// Opens one of the plugs, or else the only device.
     pub(crate) async fn open(
         power: &Power,
+        plug: Option<&Plug>,
         web: Web,
         machine: &Machine,
-    ) -> Result<(Self, Option<Identity>), Error> {
+    ) -> Result<(Self, Identification), Error> {
+        if let Some(plug) = plug {
+            let id = plug::id(&web, plug).await?;
+            return Ok((
+                Self::Plug(web, plug.clone().into()),
+                Identification::Own(id),
+            ));
+        }
         if let Some(redfish) = &power.redfish {
             let (system, identity) = redfish::System::find(web, &redfish.address, machine).await?;
-            return Ok((Self::Redfish(system), Some(identity)));
+            return Ok((Self::Redfish(system), Identification::Host(identity)));
         }
         if let Some(ipmi) = power.ipmi.clone() {
-            let bmc = ipmi::Bmc(ipmi, web.credentials);
+            let bmc = ipmi::Bmc(ipmi, web.credentials, power.request_timeout());
             let identity = bmc.identity().await?;
-            return Ok((Self::Ipmi(bmc), Some(identity)));
+            return Ok((Self::Ipmi(bmc), Identification::Host(identity)));
         }
-        let device = power
-            .http
+        let wake = power
+            .wake_on_lan
             .clone()
-            .map(|it| Self::Plug(web, it))
-            .or(power.wake_on_lan.clone().map(Self::Wake));
-        Ok((device.ok_or("spec.power names no device")?, None))
+            .ok_or("spec.power names no device")?;
+        Ok((Self::Wake(wake), Identification::Own(None)))
     }
 
     /// `None` for Wake-on-LAN.

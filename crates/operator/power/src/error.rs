@@ -4,12 +4,14 @@
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages describe the variants")]
 pub enum Error {
-    #[error("the device rejects the user name or the password in power.credentialsRef")]
+    #[error(
+        "the device rejects the user name or the password, or the token, in power.credentialsRef"
+    )]
     Rejected,
     #[error("the device does not respond: {0}")]
     Unreachable(String),
     #[error(
-        "the device's certificate has changed; if that was intended, set power.certificateFingerprint to {0}"
+        "the device's certificate has changed; if that was intended, set its certificateFingerprint to {0}"
     )]
     Certificate(String),
     #[error("the BMC belongs to another machine: it reports {bmc} instead of {host}")]

@@ -25,8 +25,10 @@ pub(crate) fn web() -> Web {
         Credentials {
             username: "admin".to_owned(),
             password: "p&w d".to_owned(),
+            token: "t0ken".to_owned(),
         },
         "",
+        std::time::Duration::from_secs(10),
     )
 }
 

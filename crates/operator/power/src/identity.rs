@@ -1,8 +1,6 @@
-//! Decides whether a device belongs to a Machine, and to no other. No I/O.
+//! Decides whether a device is that of a Machine. No I/O.
 
-use http::Uri;
 use nico_api::Machine;
-use nico_api::machine::Power;
 use nico_terminal::text::printable;
 
 use crate::error::Error;
@@ -68,7 +66,25 @@ impl Identity {
     }
 }
 
-pub(crate) fn digits(text: &str) -> String {
+/// Checks that the plug at an address has the ID that is declared or pinned. A MAC address may have any spelling.
+pub(crate) fn check_id(
+    address: &str,
+    reported: Option<&str>,
+    expected: Option<&str>,
+) -> Result<(), Error> {
+    let plain = |id: &str| id.to_lowercase().replace([':', '-', ' '], "");
+    Err(Error::Other(match (reported, expected) {
+        (None, Some(expected)) => {
+            format!("the plug at {address} reports no ID, but should have {expected}")
+        }
+        (Some(id), Some(expected)) if plain(id) != plain(expected) => format!(
+            "the plug at {address} is {id} instead of {expected}; correct its address, or set its id if you have replaced it"
+        ),
+        _ => return Ok(()),
+    }))
+}
+
+fn digits(text: &str) -> String {
     text.to_lowercase()
         .chars()
         .filter(char::is_ascii_hexdigit)
@@ -86,40 +102,6 @@ fn is_same_uuid(one: &str, other: &str) -> bool {
             .eq(&other)
     };
     one.len() == 16 && (one == other || one.iter().rev().eq(&other) || is_mixed())
-}
-
-/// A text that two Machines share if they have the same outlet. The systems of one BMC differ in their identity.
-pub(crate) fn outlet(machine: &Machine) -> Option<String> {
-    let power = machine.spec.power.as_ref()?;
-    Some(match &**power {
-        Power {
-            redfish: Some(it),
-            identity,
-            ..
-        } => format!("{} {identity:?}", normalized(&it.address)?),
-        Power { http: Some(it), .. } => normalized(&it.off_url)?,
-        Power { ipmi: Some(it), .. } => {
-            format!("{} {}", it.host.to_lowercase(), it.port.unwrap_or(623))
-        }
-        _ => digits(&power.wake_on_lan.as_ref()?.mac_address),
-    })
-}
-
-fn normalized(url: &str) -> Option<String> {
-    let url: Uri = url.to_lowercase().replace('+', "%20").parse().ok()?;
-    let mut query = Vec::from_iter(
-        url.query()
-            .unwrap_or_default()
-            .split('&')
-            .filter(|it| !it.contains('{')),
-    );
-    query.sort_unstable();
-    let port = url.port_u16().filter(|it| ![80, 443].contains(it));
-    Some(format!(
-        "{} {port:?} {} {query:?}",
-        url.host()?,
-        url.path().trim_end_matches('/')
-    ))
 }
 
 #[cfg(test)]
@@ -148,15 +130,5 @@ mod tests {
             );
             assert!(result.contains(expected), "{uuid}: {result}");
         }
-    }
-
-    #[test]
-    fn an_outlet_is_recognized_in_another_spelling() {
-        let one = normalized("http://plug/cm?cmnd=Power1%20Off").unwrap();
-        assert_eq!(
-            normalized("http://PLUG:80/cm?password={password}&cmnd=power1+off").unwrap(),
-            one
-        );
-        assert_ne!(normalized("http://plug/cm?cmnd=Power2%20Off").unwrap(), one);
     }
 }

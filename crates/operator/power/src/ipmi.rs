@@ -10,12 +10,10 @@ use crate::error::Error;
 use crate::identity::Identity;
 use crate::web::Credentials;
 
-const TIMEOUT: Duration = Duration::from_secs(20);
-
 /// The command Get System GUID. `mc guid` would guess the byte order, differently in each version.
 const GET_GUID: &str = "raw 0x06 0x37";
 
-pub(crate) struct Bmc(pub(crate) Ipmi, pub(crate) Credentials);
+pub(crate) struct Bmc(pub(crate) Ipmi, pub(crate) Credentials, pub(crate) Duration);
 
 impl Bmc {
     pub(crate) async fn identity(&self) -> Result<Identity, Error> {
@@ -61,7 +59,13 @@ impl Bmc {
     }
 
     async fn run(&self, arguments: &str) -> Result<String, Error> {
-        let Self(bmc, Credentials { username, password }) = self;
+        let Self(
+            bmc,
+            Credentials {
+                username, password, ..
+            },
+            timeout,
+        ) = self;
         let (mut command, mut redactor) = (
             nico_process::command("ipmitool", Path::new("/")),
             Redactor::default(),
@@ -72,7 +76,7 @@ impl Bmc {
             .args([
                 "-Ilanplus",
                 "-v",
-                "-N2",
+                &format!("-N{}", (timeout.as_secs() / 8).max(1)),
                 "-R2",
                 "-E",
                 "-H",
@@ -84,12 +88,13 @@ impl Bmc {
         command
             .args(bmc.port.map(|it| format!("-p{it}")))
             .args(bmc.cipher_suite.map(|it| format!("-C{it}")))
+            .args(bmc.privilege_level.iter().map(|it| format!("-L{it}")))
             .args(arguments.split(' '));
-        match nico_process::run(command, TIMEOUT, &redactor).await {
+        match nico_process::run(command, *timeout, &redactor).await {
             Ok(output) => Ok(String::from_utf8_lossy(&output).into_owned()),
             Err(error) if error.tail().contains("RAKP") => Err(Error::Rejected),
             Err(ProgramError::TimedOut { .. }) => {
-                Err(Error::Unreachable(format!("timed out after {TIMEOUT:?}")))
+                Err(Error::Unreachable(format!("timed out after {timeout:?}")))
             }
             Err(error) if error.tail().contains("Unable to establish") => Err(Error::Unreachable(
                 "check its address and ipmi.cipherSuite".to_owned(),

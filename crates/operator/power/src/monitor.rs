@@ -1,7 +1,7 @@
-//! Keeps the power state of each Machine current, and knows all outlets.
+//! Runs a task for each Machine with power control, and knows all outlets.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::sync::Arc;
 
 use futures::StreamExt;
 use kube::core::DeserializeGuard;
@@ -10,17 +10,13 @@ use kube::runtime::watcher::{Event, watcher};
 use kube::{Api, ResourceExt};
 use nico_api::Machine;
 use nico_api::labels::RECONCILE_AT;
+use nico_api::power_switch::Switch;
 use nico_runtime::paging::small_pages;
+use tokio::sync::Notify;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::control::{PowerControl, key};
-use crate::error::Error;
-use crate::identity::outlet;
-
-const INTERVAL: Duration = Duration::from_secs(30);
-
-/// A BMC locks an account after a few failed logins.
-const AFTER_REJECTION: Duration = Duration::from_mins(10);
+use crate::driver::WHILE_SWITCHING;
 
 impl PowerControl {
     /// Runs until the context is shut down.
@@ -30,7 +26,11 @@ impl PowerControl {
             .default_backoff()
             .take_until(self.context.shutdown.cancelled())
             .boxed();
-        let (mut tasks, mut outlets, mut is_listed) = (BTreeMap::new(), BTreeMap::new(), false);
+        let (mut tasks, mut outlets, mut is_listed) = (
+            BTreeMap::<_, (Option<_>, Arc<Notify>, _)>::new(),
+            BTreeMap::new(),
+            false,
+        );
         while let Some(event) = events.next().await {
             match event {
                 Ok(Event::Init) => (tasks, outlets, is_listed) = Default::default(),
@@ -42,21 +42,30 @@ impl PowerControl {
                     let version = (
                         machine.metadata.generation,
                         machine.annotations().get(RECONCILE_AT).cloned(),
+                        Switch::of(&machine).map(|it| it.operation),
                     );
-                    if tasks
-                        .get(&key(&machine))
-                        .is_some_and(|(it, _)| *it == version)
-                    {
-                        continue;
+                    let (known, wake, _) = tasks.entry(key(&machine)).or_insert_with(|| {
+                        let wake = Arc::new(Notify::new());
+                        let task = Box::pin(self.clone().follow(
+                            self.machines(&machine),
+                            machine.name_any(),
+                            Arc::clone(&wake),
+                        ));
+                        (None, wake, AbortOnDropHandle::new(tokio::spawn(task)))
+                    });
+                    match known.replace(version.clone()) {
+                        Some(before) if before == version => continue,
+                        Some(_) => wake.notify_one(),
+                        None => {}
                     }
-                    outlets.insert(key(&machine), outlet(&machine).unwrap_or_default());
-                    let task = Box::pin(
-                        self.clone()
-                            .follow(self.machines(&machine), machine.name_any()),
-                    );
-                    tasks.insert(
+                    outlets.insert(
                         key(&machine),
-                        (version, AbortOnDropHandle::new(tokio::spawn(task))),
+                        machine
+                            .spec
+                            .power
+                            .as_ref()
+                            .map(|it| it.addresses())
+                            .unwrap_or_default(),
                     );
                 }
                 Ok(Event::Apply(it) | Event::InitApply(it) | Event::Delete(it)) => {
@@ -71,24 +80,25 @@ impl PowerControl {
         }
     }
 
-    async fn follow(self, machines: Api<Machine>, name: String) {
+    async fn follow(self, machines: Api<Machine>, name: String, wake: Arc<Notify>) {
         loop {
-            let wait = async {
-                let machine = machines.get(&name).await?;
-                let reading = self.read(&machine).await;
-                self.record(&machine, &reading, false).await?;
-                kube::Result::<_>::Ok(if matches!(reading, Err(Error::Rejected)) {
-                    AFTER_REJECTION
-                } else {
-                    INTERVAL
-                })
-            };
-            tokio::time::sleep(wait.await.unwrap_or(INTERVAL / 6)).await;
+            let round = Box::pin(async { self.round(machines.get(&name).await?).await });
+            let delay = self
+                .context
+                .fence
+                .while_open(round)
+                .await
+                .and_then(Result::ok);
+            tokio::time::timeout(delay.unwrap_or(WHILE_SWITCHING), wake.notified())
+                .await
+                .ok();
         }
     }
 }
 
-/// A status that is left over has to be removed.
+/// A status that is left over has to be removed, and a switch has to be finished.
 fn is_followed(machine: &Machine) -> bool {
-    machine.spec.power.is_some() || machine.status.iter().any(|it| it.power.is_some())
+    machine.spec.power.is_some()
+        || machine.status.iter().any(|it| it.power.is_some())
+        || Switch::of(machine).is_some_and(|it| it.is_running())
 }

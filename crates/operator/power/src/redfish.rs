@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use http::header::{ACCEPT, CONTENT_TYPE, ETAG, IF_MATCH};
+use http::header::{ACCEPT, CONTENT_TYPE, ETAG, IF_MATCH, LOCATION};
 use http::{Method, Request, Response, Uri};
 use nico_api::Machine;
 use nico_api::machine::BootMode;
@@ -16,6 +16,7 @@ use crate::web::Web;
 /// The seconds between the attempts while a BMC is busy.
 const DELAYS: [u64; 3] = [1, 3, 6];
 const MAX_SYSTEMS: usize = 32;
+const MAX_REDIRECTS: usize = 3;
 
 /// One computer behind a BMC.
 pub(crate) struct System {
@@ -38,7 +39,7 @@ impl System {
             .ok_or("the device's URL is invalid")?;
         let path = match url.path().trim_end_matches('/') {
             "" | "/redfish" | "/redfish/v1" => "/redfish/v1/Systems",
-            path => path,
+            _ => url.path(),
         };
         let mut system = Self {
             web,
@@ -75,7 +76,9 @@ impl System {
     pub(crate) async fn switch(&self, on: bool) -> Result<(), Error> {
         let system = self.get(&self.path).await?.into_body();
         let action = &system["Actions"]["#ComputerSystem.Reset"];
-        let allowed = action["ResetType@Redfish.AllowableValues"].as_array();
+        let allowed = action["ResetType@Redfish.AllowableValues"]
+            .as_array()
+            .filter(|it| !it.is_empty());
         let kinds = if on {
             ["On", "ForceOn"]
         } else {
@@ -166,7 +169,8 @@ impl System {
         if !path.starts_with('/') {
             return Err("the BMC has sent a link that is not a path".into());
         }
-        let mut delays = DELAYS.into_iter();
+        let (mut path, mut delays, mut redirects) =
+            (path.to_owned(), DELAYS.into_iter(), 0..MAX_REDIRECTS);
         loop {
             let mut request = Request::builder()
                 .method(&method)
@@ -183,11 +187,37 @@ impl System {
                 .send(request.body(body.map(Value::to_string).unwrap_or_default()))
                 .await?;
             let response = response.map(|it| serde_json::from_slice(&it).unwrap_or_default());
+            if matches!(response.status().as_u16(), 301 | 302 | 307 | 308)
+                && redirects.next().is_some()
+            {
+                path = self
+                    .redirect(&response)
+                    .ok_or("the BMC redirects to another host or scheme; use that address")?;
+                continue;
+            }
             match delays.next().filter(|_| is_busy(&response)) {
                 Some(seconds) => tokio::time::sleep(Duration::from_secs(seconds)).await,
                 None => return Ok(response),
             }
         }
+    }
+
+    /// The path to which a redirect leads on the same host. iLO redirects each path without a final slash.
+    fn redirect(&self, response: &Response<Value>) -> Option<String> {
+        let target: Uri = response
+            .headers()
+            .get(LOCATION)?
+            .to_str()
+            .ok()?
+            .parse()
+            .ok()?;
+        let own: Uri = self.origin.parse().ok()?;
+        let is_local = target.host().is_none()
+            || (target.scheme(), target.host()) == (own.scheme(), own.host());
+        target
+            .path_and_query()
+            .map(ToString::to_string)
+            .filter(|it| is_local && it.starts_with('/'))
     }
 
     fn succeeded(&self, response: Response<Value>) -> Result<Response<Value>, Error> {
@@ -218,7 +248,7 @@ impl System {
 /// iLO is busy after a change of power, and iDRAC while it reloads.
 fn is_busy(response: &Response<Value>) -> bool {
     let error = response.body()["error"].to_string();
-    response.status() == 503
+    [429, 503].contains(&response.status().as_u16())
         || ["InvalidOperationForSystemState", "SYS518"]
             .iter()
             .any(|it| error.contains(it))

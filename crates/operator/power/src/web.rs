@@ -10,13 +10,21 @@ use http::{Request, Response};
 use crate::error::Error;
 use crate::pin::{Pin, sha256};
 
-const TIMEOUT: Duration = Duration::from_secs(10);
+/// Parts of the errors by which rustls reports ciphers, keys or certificates that it does not support.
+const OLD_TLS: [&str; 5] = [
+    "HandshakeFailure",
+    "ProtocolVersion",
+    "InsufficientSecurity",
+    "peer is incompatible",
+    "invalid peer certificate",
+];
 
-/// Both are empty for a device without a password.
+/// All are empty for a device without a password.
 #[derive(Clone, Default)]
 pub(crate) struct Credentials {
     pub(crate) username: String,
     pub(crate) password: String,
+    pub(crate) token: String,
 }
 
 pub(crate) struct Web {
@@ -26,10 +34,10 @@ pub(crate) struct Web {
 }
 
 impl Web {
-    pub(crate) fn new(credentials: Credentials, fingerprint: &str) -> Self {
+    pub(crate) fn new(credentials: Credentials, fingerprint: &str, timeout: Duration) -> Self {
         let (pin, tls) = Pin::config(fingerprint);
         Self {
-            client: nico_http::Client::direct(tls, TIMEOUT),
+            client: nico_http::Client::direct(tls, timeout),
             pin,
             credentials,
         }
@@ -43,15 +51,20 @@ impl Web {
         accepted(self.exchange(valid(request)?, Some(self.basic())).await?)
     }
 
-    /// Sends a GET request, and authenticates as the device demands.
-    pub(crate) async fn get(&self, url: &str) -> Result<Response<Vec<u8>>, Error> {
-        let request = valid(Request::get(url).body(String::new()))?;
+    /// Sends a request, and authenticates as the device demands, unless the request has its own `Authorization`.
+    pub(crate) async fn negotiate(
+        &self,
+        request: http::Result<Request<String>>,
+    ) -> Result<Response<Vec<u8>>, Error> {
+        let request = valid(request)?;
         let response = self.exchange(request.clone(), None).await?;
         let challenge = response
             .headers()
             .get(WWW_AUTHENTICATE)
             .and_then(|it| it.to_str().ok());
-        let Some(challenge) = challenge.filter(|_| response.status() == 401) else {
+        let Some(challenge) = challenge
+            .filter(|_| response.status() == 401 && !request.headers().contains_key(AUTHORIZATION))
+        else {
             return accepted(response);
         };
         let target = request.uri().path_and_query().map_or("/", |it| it.as_str());
@@ -59,7 +72,7 @@ impl Web {
             Some(fields) => digest(
                 &self.credentials,
                 fields,
-                target,
+                (request.method().as_str(), target),
                 &rand::random::<u32>().to_string(),
             )?,
             None => self.basic(),
@@ -68,7 +81,9 @@ impl Web {
     }
 
     fn basic(&self) -> String {
-        let Credentials { username, password } = &self.credentials;
+        let Credentials {
+            username, password, ..
+        } = &self.credentials;
         format!(
             "Basic {}",
             BASE64_STANDARD.encode(format!("{username}:{password}"))
@@ -88,13 +103,16 @@ impl Web {
             .await
             .map_err(|error| match self.pin.refused.get() {
                 Some(fingerprint) => Error::Certificate(fingerprint.clone()),
+None if OLD_TLS.iter().any(|it| error.to_string().contains(it)) => Error::Other(format!(
+"the device's TLS is too old ({error}): NICO needs TLS 1.2 with ECDHE and GCM, and an X.509 v3 certificate with at \
+                     least RSA-2048; update its firmware or its certificate, or use IPMI")),
                 None => Error::Unreachable(error.to_string()),
             })
     }
 }
 
 fn valid(request: http::Result<Request<String>>) -> Result<Request<String>, Error> {
-    request.map_err(|_| "the device's URL is invalid".into())
+    request.map_err(|_| "the device's URL or a header is invalid".into())
 }
 
 fn accepted(response: Response<Vec<u8>>) -> Result<Response<Vec<u8>>, Error> {
@@ -109,7 +127,7 @@ fn accepted(response: Response<Vec<u8>>) -> Result<Response<Vec<u8>>, Error> {
 fn digest(
     credentials: &Credentials,
     challenge: &str,
-    target: &str,
+    (method, target): (&str, &str),
     cnonce: &str,
 ) -> Result<String, Error> {
     let fields = challenge
@@ -126,10 +144,12 @@ fn digest(
     else {
         return Err("digest authentication is supported only with SHA-256".into());
     };
-    let Credentials { username, password } = credentials;
+    let Credentials {
+        username, password, ..
+    } = credentials;
     let [user, request] = [
         format!("{username}:{realm}:{password}"),
-        format!("GET:{target}"),
+        format!("{method}:{target}"),
     ]
     .map(sha256);
     let response = sha256(format!("{user}:{nonce}:00000001:{cnonce}:auth:{request}"));
@@ -159,12 +179,13 @@ mod tests {
         let credentials = Credentials {
             username: "Mufasa".to_owned(),
             password: "Circle of Life".to_owned(),
+            ..Credentials::default()
         };
         let challenge = r#"realm="http-auth@example.org", algorithm=SHA-256, nonce="7ypf/xlj9XXwfDPEoM4URrv/xwf94BcCAzFZH4GiTo0v""#;
         let answer = digest(
             &credentials,
             challenge,
-            "/dir/index.html",
+            ("GET", "/dir/index.html"),
             "f2/wE4q74E6zIJEtWaHKaf5wv/H5QzzpXusqGemxURZJ",
         )
         .unwrap();

@@ -1,10 +1,11 @@
 //! The rules by which `nico apply`, the Git sync, `nico server` and the admission webhook refuse a write. No I/O.
 //!
 //! - `schema`: the types, patterns and choices of the CRDs, with advice in place of a regular expression
-//! - `nodes`: the labels, annotations and taints of a Node
+//! - `nodes`: the labels, annotations and taints of a Node; `power`: a Machine's power control
 //! - `values`: the rules that a CRD cannot express
 
 mod nodes;
+mod power;
 mod schema;
 #[cfg(test)]
 mod tests;

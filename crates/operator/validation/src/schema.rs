@@ -161,7 +161,7 @@ impl Schema {
 /// Puts the pattern of a field into words.
 fn advice(field: &str) -> Option<&'static str> {
     Some(match field {
-        "address" | "offURL" | "onURL" | "stateURL" => {
+        "address" | "offURL" | "onURL" | "stateURL" | "idURL" => {
             "write a URL with https:// or http://, and %20 for each space"
         }
         "broadcast" => "write an IPv4 address, such as 192.0.2.255",

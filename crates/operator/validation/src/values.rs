@@ -38,7 +38,7 @@ pub(crate) fn invalid(object: &Value) -> Vec<(String, String)> {
             &spec["remediation"]["maxUnhealthy"],
             "spec.remediation.maxUnhealthy",
         ))
-        .chain(passwords_in_power(spec))
+        .chain(crate::power::invalid(&spec["power"]))
         .chain(crate::nodes::invalid(spec))
         .chain(invalid_version(spec))
         .chain(invalid_rollout_fields(object))
@@ -78,7 +78,7 @@ fn invalid_host_keys(host: &Value, path: &str) -> Vec<(String, String)> {
 }
 
 /// Checks the text and not a parsed URL, because the API server's error for a malformed URL would quote the password.
-fn password_in_url(url: &Value, field: &str) -> Option<(String, String)> {
+pub(crate) fn password_in_url(url: &Value, field: &str) -> Option<(String, String)> {
     let (_, rest) = url.as_str()?.split_once("://")?;
     let (user, _) = rest.split('/').next()?.rsplit_once('@')?;
     let problem = format!(
@@ -101,27 +101,6 @@ fn invalid_limit(limit: &Value, field: &str) -> Option<(String, String)> {
         printable(&limit.to_string())
     );
     (!is_valid).then_some((field.to_owned(), problem))
-}
-
-fn passwords_in_power(spec: &Value) -> impl Iterator<Item = (String, String)> {
-    let fields = [
-        ("redfish", "address"),
-        ("http", "onURL"),
-        ("http", "offURL"),
-        ("http", "stateURL"),
-    ];
-    fields.into_iter().filter_map(|(kind, name)| {
-        let (url, field) = (
-            &spec["power"][kind][name],
-            format!("spec.power.{kind}.{name}"),
-        );
-        let in_query = url
-            .as_str()?
-            .replace("password={password}", "")
-            .contains("password=");
-        let problem = format!("{field} has a password; write {{password}}, and use credentialsRef");
-        password_in_url(url, &field).or(in_query.then_some((field, problem)))
-    })
 }
 
 fn invalid_groups(spec: &Value) -> impl Iterator<Item = (String, String)> {

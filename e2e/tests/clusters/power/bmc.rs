@@ -83,6 +83,7 @@ impl Bmc {
         fs::write(services.path().join("power"), "1")?;
         // Sandbox hosts have no firmware that would report it.
         (spec["identity"], spec["credentialsRef"]) = (json!(UUID), json!({"name": "bmc"}));
+        spec["requestTimeout"] = json!("8s");
         Ok(Self {
             process,
             spec,

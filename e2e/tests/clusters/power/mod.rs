@@ -2,6 +2,7 @@
 
 pub mod bmc;
 mod remediation;
+mod stops;
 
 use anyhow::{Result, ensure};
 use nico_e2e::{eventually, skipped_without};
@@ -73,7 +74,7 @@ async fn mistakes(cluster: &Cluster<'_>, bmc: &Bmc) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn ipmi_switches_off_a_drained_node_and_brings_it_back() -> Result<()> {
+async fn ipmi_brings_back_a_drained_node_and_a_stopped_cluster() -> Result<()> {
     run(Kind::SingleK3s, &["w-01"], async |cluster| {
         let mut bmc = Bmc::ipmi(cluster)?;
         bmc.attach(cluster, "w-01").await?;
@@ -98,7 +99,8 @@ async fn ipmi_switches_off_a_drained_node_and_brings_it_back() -> Result<()> {
         ensure!(bmc.state()?.1 == "pxe");
         node_has(cluster, "out-of-service", false).await?;
         node_has(cluster, "unschedulable", false).await?;
-        mistakes(cluster, &bmc).await
+        mistakes(cluster, &bmc).await?;
+        stops::drain_stop_and_start(cluster, &mut bmc).await
     })
     .await
 }

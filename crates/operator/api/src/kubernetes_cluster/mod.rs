@@ -12,6 +12,7 @@ mod protection;
 mod restart;
 mod spec;
 mod status;
+mod stop;
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
@@ -38,6 +39,7 @@ pub use status::{
     ApiServerStatus, BlockerStatus, Change, EtcdClusterStatus, EtcdMemberStatus,
     KubernetesClusterStatus, Phase, PlaneStatus, Revision, RolloutStatus, conditions,
 };
+pub use stop::Stop;
 
 impl KubernetesCluster {
     /// The failure domain of a machine, if the cluster has domains and the machine has their label.

@@ -271,6 +271,8 @@ pub enum Phase {
     Failed,
     /// Machines are being released.
     Deleting,
+    /// A user has stopped the cluster. The reason of `Ready` says whether its hosts are still stopping, or starting again.
+    Stopped,
 }
 
 /// Status of the Machines of one role.

@@ -108,6 +108,8 @@ pub enum DrainKind<'a> {
     Taint,
     /// The machine is switched off or power-cycled.
     Power,
+    /// A user's maintenance, or reboot of one machine.
+    Maintenance,
 }
 
 impl<'a> DrainKind<'a> {
@@ -117,6 +119,7 @@ impl<'a> DrainKind<'a> {
             "rollback" => Self::Rollback,
             "taint" => Self::Taint,
             "power" => Self::Power,
+            "maintenance" => Self::Maintenance,
             _ if text == "certificates" || text.starts_with("request") => Self::Restart(text),
             hash => Self::Rollout(hash),
         }
@@ -129,6 +132,7 @@ impl<'a> DrainKind<'a> {
             Self::Rollback => "rollback",
             Self::Taint => "taint",
             Self::Power => "power",
+            Self::Maintenance => "maintenance",
         }
     }
 }

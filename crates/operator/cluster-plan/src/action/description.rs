@@ -139,6 +139,7 @@ impl Action {
                 "back up etcd".to_owned(),
                 match backup.spec.trigger {
                     Trigger::Upgrade => "Kubernetes is about to be upgraded",
+                    Trigger::Stop => "the cluster is about to be stopped",
                     Trigger::Removal => "a control plane node is about to leave",
                     Trigger::Deletion => "the cluster is being deleted",
                     Trigger::Schedule | Trigger::Manual | Trigger::Restore => "backup.interval has passed",
@@ -293,9 +294,32 @@ Self::RetryConfiguration { machine, name, .. } => step(
                 format!("{machine} is being drained, and nothing blocks the eviction"),
             ),
             Self::EditNode { machine, node, edit } => step(Some(machine), format!("update Node {node}"), format!("it {}", edit.describe().join(", "))),
-Self::RequestRepair { machine, operation } => step(Some(machine), format!("request {:?} for {}", operation.spec.type_, operation.spec.machine_ref.name), format!("{machine} is unhealthy")),
-Self::RecordRemediation { machine, record, .. } => step(Some(machine), format!("record the remediation of {machine}"), record.step().map_or("its health has changed".to_owned(), |it| it.describe(machine.as_str()))),
-Self::RestoreNode {
+            Self::RequestRepair { machine, operation } => step(
+                Some(machine),
+                format!("request {:?} for {}", operation.spec.type_, operation.spec.machine_ref.name),
+                format!("{machine} is unhealthy"),
+            ),
+            Self::RecordRemediation { machine, record, .. } => step(
+                Some(machine),
+                format!("record the remediation of {machine}"),
+                record.step().map_or("its health has changed".to_owned(), |it| it.describe(machine.as_str())),
+            ),
+            Self::DistrustPower { machine, cause } => step(
+                Some(machine),
+                format!("stop trusting the power control of {machine}"),
+                cause.clone(),
+            ),
+            Self::RequestShutdown(operation) => step(
+                None,
+                format!("shut down {}", operation.spec.machine_ref.name),
+                "a user stops the cluster".to_owned(),
+            ),
+            Self::RecordStop(_) => step(
+                None,
+                "record the progress of the stop".to_owned(),
+                "hosts have shut down, or have returned".to_owned(),
+            ),
+            Self::RestoreNode {
                 machine,
                 node,
                 uncordon,

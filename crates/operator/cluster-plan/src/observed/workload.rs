@@ -39,6 +39,16 @@ pub enum Workload {
 /// The start of the message about a cluster whose outage has just ended.
 pub const RECOVERED: &str = "the workload cluster became reachable again";
 
+impl Node {
+    /// Whether the Node has the taint of a machine that is off.
+    pub fn is_out_of_service(&self) -> bool {
+        self.settings
+            .taints
+            .iter()
+            .any(|it| it.key == nico_api::labels::OUT_OF_SERVICE)
+    }
+}
+
 impl Workload {
     /// The current state of the cluster, if it is reachable.
     pub(crate) fn view(&self) -> Option<&View> {

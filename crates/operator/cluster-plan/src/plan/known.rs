@@ -29,6 +29,7 @@ pub(crate) mod placement;
 pub(crate) mod power;
 pub(crate) mod progress;
 pub mod readiness;
+pub(crate) mod replaced;
 pub(crate) mod revision;
 pub(crate) mod settings;
 pub(crate) mod token;

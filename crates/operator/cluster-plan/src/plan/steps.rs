@@ -5,7 +5,7 @@
 //!   [`recreation`] of deleted configurations
 //! - [`repinning`] decides when the machines get a later commit although no system is known to differ
 //! - [`critical_settings`] holds a commit for its approval and its backup
-//! - [`requests`] builds MachineOperations; [`deletion`] plans for a cluster that is being deleted
+//! - [`requests`] builds MachineOperations; [`deletion`] plans for a cluster that is being deleted, and [`stop`] for one that is stopped
 
 pub(crate) mod actions;
 pub(crate) mod assessment;
@@ -19,3 +19,4 @@ pub(crate) mod requests;
 pub(crate) mod restore;
 pub mod rollout;
 pub(crate) mod secret_actions;
+pub(crate) mod stop;

@@ -45,10 +45,14 @@ pub(crate) enum Situation {
     Reverted,
     HarmlessChange,
     TrialPassed,
+    PowerRequestLost,
+    PlugDistrusted,
+    HostStopped,
+    DrainedForMaintenance,
 }
 
 impl Situation {
-    const ALL: [Self; 40] = [
+    const ALL: [Self; 44] = [
         Self::CriticalSettingChanged,
         Self::ControlPlaneUpdated,
         Self::WorkerUpdated,
@@ -89,6 +93,10 @@ impl Situation {
         Self::Reverted,
         Self::HarmlessChange,
         Self::TrialPassed,
+        Self::PowerRequestLost,
+        Self::PlugDistrusted,
+        Self::HostStopped,
+        Self::DrainedForMaintenance,
     ];
 }
 

@@ -7,6 +7,7 @@ use proptest::prelude::*;
 use serde_json::json;
 
 use crate::commits::Part;
+use crate::world::PlugEvent;
 use crate::world::Upkeep;
 
 /// The maximum number of seconds for which a bad revision works before it breaks a component, if the health
@@ -262,6 +263,15 @@ pub(crate) enum Event {
     ToggleTaint(usize),
     /// All machines get power control, and all clusters remediation.
     UseRemediation,
+    DropRemediation(usize),
+    Plug(usize, PlugEvent),
+    /// A host stops, while its plug stays on.
+    Freeze(usize),
+    RunNicoOn(usize),
+    Stop(usize),
+    Start(usize),
+    /// A user requests a reboot or a maintenance, with a drain.
+    Drain(usize, OperationType),
 }
 
 /// The control plane or the data plane (the workers) of a cluster.
@@ -385,6 +395,31 @@ pub(crate) fn any_everyday_event() -> impl Strategy<Value = Event> {
         6 => (which.clone(), part, quality).prop_map(|(cluster, part, quality)| Event::Change(cluster, part, quality)),
         1 => prop_oneof![Just(Event::TaintAll), which.clone().prop_map(Event::ToggleTaint)],
         1 => prop_oneof![which.clone().prop_map(Event::ToggleNodeLabel), which.prop_map(Event::EditNode)],
+    ]
+}
+
+/// The events that concern power control.
+pub(crate) fn any_power_event() -> impl Strategy<Value = Event> {
+    let which = 0..16_usize;
+    let plug = prop_oneof![
+        4 => Just(PlugEvent::LoseRequests),
+        1 => Just(PlugEvent::ToggleSilence),
+        2 => any::<bool>().prop_map(PlugEvent::Bypass),
+        2 => which.clone().prop_map(PlugEvent::Swap),
+        1 => Just(PlugEvent::ToggleSpec),
+    ];
+    let drain = prop::sample::select(&[
+        OperationType::Reboot,
+        OperationType::Maintenance,
+        OperationType::PowerCycle,
+    ]);
+    prop_oneof![
+        20 => (2..20_usize, 5..25_i64).prop_map(|(rounds, seconds)| Event::Run { rounds, seconds }),
+        12 => (which.clone(), plug).prop_map(|(host, event)| Event::Plug(host, event)),
+        6 => which.clone().prop_map(Event::Freeze),
+        4 => (which.clone(), drain).prop_map(|(host, type_)| Event::Drain(host, type_)),
+        2 => prop_oneof![which.clone().prop_map(Event::Stop), which.clone().prop_map(Event::Start)],
+        1 => prop_oneof![which.clone().prop_map(Event::Strand), which.prop_map(Event::DropRemediation)],
     ]
 }
 

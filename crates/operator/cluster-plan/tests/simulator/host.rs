@@ -5,6 +5,7 @@ use nico_cluster_plan::role::Role;
 
 use crate::commits::Commit;
 use crate::events::{Component, Distribution, LATEST_BREAK, Quality};
+use crate::world::Plug;
 
 /// Seconds from an activation or a restart of the units until Kubernetes works again.
 const RESTART: i64 = 8;
@@ -70,6 +71,9 @@ pub(crate) struct Host {
     /// The host's number, by which a bad commit selects the host that it breaks.
     pub(crate) number: usize,
     pub(crate) has_power: bool,
+    pub(crate) plug: Plug,
+    /// The time at which the timer of a stop shuts the host down.
+    pub(crate) shutdown_at: Option<i64>,
     pub(crate) is_ssh_up: bool,
     /// The time at which a commit has cut off SSH until the next boot. A worker with an odd number has lost its whole network.
     pub(crate) locked_out_at: Option<i64>,
@@ -113,6 +117,8 @@ impl Host {
         Self {
             number,
             has_power: true,
+            plug: Plug::default(),
+            shutdown_at: None,
             is_ssh_up: true,
             locked_out_at: None,
             has_api_server_fault: false,
@@ -247,6 +253,7 @@ impl Host {
         }
         self.restart(now);
         self.boots += 1;
+        (self.shutdown_at, self.plug.is_owed) = (None, false);
         self.locked_out_at = None;
         self.booted_at = now + BOOT - RESTART;
         self.up_at = now + BOOT;

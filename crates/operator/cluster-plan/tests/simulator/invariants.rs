@@ -9,7 +9,7 @@
 //! - [`departures`]: leaving machines
 //! - [`workers`]: budgets, waves and groups; [`domains`]: failure domains
 //! - [`pods`]: drains; [`nodes`]: labels and taints; [`watch`]: nodes that fail after their update
-//! - [`upkeep`]: restarts and certificates
+//! - [`upkeep`]: restarts and certificates; [`power`]: plugs, maintenance and stops
 //! - [`waits`]: maintenance windows and gates
 //! - [`final_state`]: the final state, once the faults have stopped
 
@@ -22,6 +22,7 @@ mod hosts;
 mod joins;
 mod nodes;
 pub(crate) mod pods;
+mod power;
 mod progress;
 mod safety;
 mod upkeep;
@@ -101,6 +102,9 @@ pub(crate) fn of_status(
     after: &KubernetesClusterStatus,
 ) -> Result<(), String> {
     health(world, number, observed, after)?;
+    if power::is_stopped(observed) {
+        return Ok(());
+    }
     pods::of_status(world, observed, after)?;
     history::of_status(world, number, observed, after)?;
     first_control_plane(world, number, after)
@@ -219,6 +223,10 @@ pub(crate) fn of_plan(
     observed: &Observed,
     plan: &Plan,
 ) -> Result<(), String> {
+    power::of_plan(world, observed, plan)?;
+    if power::is_stopped(observed) {
+        return Ok(());
+    }
     hosts::of_plan(world, number, observed, plan)?;
     departures::of_plan(world, number, observed, plan)?;
     progress::of_plan(world, number, observed, plan)?;

@@ -83,12 +83,13 @@ fn random_runs_reach_every_situation() {
 fn simulate(steps: u64) {
     let first = from_environment("NICO_SIMULATOR_SEED").unwrap_or(SEED);
     println!("NICO_SIMULATOR_SEED={first}");
+    let stride = from_environment("NICO_SIMULATOR_STRIDE").unwrap_or(1);
     let started = Instant::now();
     let threads = std::thread::available_parallelism().map_or(1, NonZero::get) as u64;
     let totals = Mutex::new(Totals::default());
     std::thread::scope(|scope| {
         for thread in 0..threads {
-            let seeds = (0..).map(move |run| first.wrapping_add(run * threads + thread));
+            let seeds = (0..).map(move |run| first.wrapping_add((run * threads + thread) * stride));
             let share = (steps + threads - 1 - thread) / threads;
             let totals = &totals;
             scope.spawn(move || play_many(seeds, share, totals));

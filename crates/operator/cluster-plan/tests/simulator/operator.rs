@@ -179,6 +179,8 @@ impl World {
                     found.annotations_mut().remove(labels::REMOVAL_APPROVED);
                 }
             }
+            Action::RecordStop(stop) => self.record_stop(number, stop.as_ref()),
+            Action::DistrustPower { machine, .. } => self.distrust(machine),
             Action::RequestBackup(backup) => self.back_up(number, backup),
             Action::RemoveFinalizer => {
                 self.clusters[number].is_gone = true;
@@ -360,7 +362,9 @@ impl World {
                 self.approvals.insert(operation.name_any(), decision);
                 self.create_operation((**operation).clone());
             }
-            Action::RequestJoin { operation, .. } => self.create_operation((**operation).clone()),
+            Action::RequestJoin { operation, .. } | Action::RequestShutdown(operation) => {
+                self.create_operation((**operation).clone());
+            }
             Action::DeleteEtcdObject { name, .. } => {
                 let objects = &mut self.clusters[number].etcd_objects;
                 objects.retain(|machine, _| machine.as_str() != name);
@@ -540,6 +544,7 @@ fn short(action: &Action) -> String {
         Action::EvictPod { machine, .. } => format!("evict from {machine}"),
         Action::RestoreNode { machine, .. } => format!("restore Node {machine}"),
         Action::DeleteNode { machine, .. } => format!("delete Node {machine}"),
+        Action::RequestShutdown(it) => format!("shut down {}", it.spec.machine_ref.name),
         Action::RequestBackup(_) => "back up".to_owned(),
         Action::EditNode { machine, edit, .. } => {
             format!("{machine} {}", edit.describe().join(", "))

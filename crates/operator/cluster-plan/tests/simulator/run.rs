@@ -108,6 +108,13 @@ impl Script {
             events.insert(0, Event::UseRacks);
         }
         if seed % 7 == 6 {
+            let power = prop::collection::vec((any::<Index>(), events::any_power_event()), 0..40);
+            // Half of these runs begin with them, because other faults suspend a remediation.
+            let range = if seed % 14 == 6 { 0 } else { events.len() };
+            setup.starts_ready |= range == 0;
+            for (place, event) in power.new_tree(&mut runner).unwrap().current() {
+                events.insert(place.index(range + 1), event);
+            }
             events.insert(0, Event::UseRemediation);
         }
         // Independent of the choices above.

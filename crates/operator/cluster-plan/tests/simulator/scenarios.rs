@@ -7,9 +7,11 @@ mod late_failures;
 mod lockouts;
 mod phases;
 mod placement;
+mod power;
 mod rare;
 mod remediation;
 mod repairs;
+mod stops;
 mod upkeep;
 
 use nico_api::kubernetes_cluster::Phase;

@@ -298,7 +298,9 @@ impl World {
         let draining = cluster
             .nodes
             .iter()
-            .filter(|(_, node)| node.drain.is_some())
+            .filter(|(name, node)| {
+                node.drain.is_some() || node.observed(name, false).is_out_of_service()
+            })
             .map(|(name, node)| (name.to_string(), node.pods()));
         let draining = draining.collect();
         let shows_etcd = cluster.shape.distribution != Distribution::Unknown;

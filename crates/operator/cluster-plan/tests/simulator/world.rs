@@ -14,6 +14,7 @@ mod operations;
 mod placement;
 mod power;
 mod settings;
+mod stops;
 mod trials;
 mod upkeep;
 mod waits;
@@ -35,6 +36,7 @@ use crate::events::{Quality, Setup};
 use crate::host::Host;
 use crate::invariants::{self, Decision};
 
+pub(crate) use power::{Plug, PlugEvent};
 pub(crate) use upkeep::{Upkeep, any_upkeep};
 pub(crate) use waits::{Waits, any_waits};
 
@@ -72,6 +74,8 @@ pub(crate) struct World {
     pub(crate) operations: Vec<MachineOperation>,
     /// The state that was observable when each operation was approved or created, by operation name.
     pub(crate) approvals: BTreeMap<String, Rc<Decision>>,
+    /// The number of the host on which NICO runs. The simulated operator outlives it.
+    pub(crate) own_host: Option<usize>,
     fails_next_operation: bool,
     pub(crate) refuses_configurations: bool,
     pub(crate) commits: Vec<Commit>,
@@ -109,6 +113,7 @@ impl World {
             clusters: vec![],
             operations: vec![],
             approvals: BTreeMap::new(),
+            own_host: None,
             fails_next_operation: false,
             refuses_configurations: false,
             commits: vec![Commit {
@@ -141,6 +146,7 @@ impl World {
     }
 
     fn create_machine(&mut self, name: &MachineName) {
+        self.hosts.get_mut(name).unwrap().plug.is_doubtful = false;
         let host = &self.hosts[name];
         let machine_id = host.machine_id.to_string();
         let number = parity(host.number.is_multiple_of(2));

@@ -86,6 +86,16 @@ impl Executor<'_> {
         .await
     }
 
+    pub(super) async fn distrust_power(
+        &self,
+        machine: &MachineName,
+        cause: &str,
+    ) -> Result<(), ExecuteError> {
+        let annotations = json!({labels::POWER_REVOKED: cause, labels::POWER_VERIFIED: null});
+        self.patch_machine(machine, &json!({"metadata": {"annotations": annotations}}))
+            .await
+    }
+
     /// Patches a Machine's metadata, unless the Machine has changed since it was read.
     async fn patch_machine(
         &self,

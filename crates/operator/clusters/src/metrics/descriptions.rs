@@ -132,6 +132,11 @@ pub const DESCRIPTIONS: &[Metric] = &[
         "1 if the last backup has failed or is overdue, otherwise 0; absent without `spec.backup`",
     ),
     Metric::gauge(
+        "nico_cluster_stopped_machines",
+        &["namespace", "cluster"],
+        "the machines of a cluster from `nico stop` until it is back, otherwise 0",
+    ),
+    Metric::gauge(
         "nico_operator_info",
         &["version"],
         "always 1; the label is the version of the operator",

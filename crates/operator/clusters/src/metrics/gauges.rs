@@ -127,6 +127,7 @@ impl Collector for Clusters {
         let sizes: Family<Vec<(String, String)>, Gauge> = Family::default();
         let quotas: Family<Vec<(String, String)>, Gauge> = Family::default();
         let expiries: Family<Vec<(String, String)>, Gauge> = Family::default();
+        let stopped: Family<Vec<(String, String)>, Gauge> = Family::default();
         let backup_times: Family<Vec<(String, String)>, Gauge> = Family::default();
         let backup_problems: Family<Vec<(String, String)>, Gauge> = Family::default();
         for cluster in &clusters {
@@ -145,6 +146,14 @@ impl Collector for Clusters {
                         .map(|(name, value)| label(name, value)),
                 )
             };
+            let machines = status.applied_machines.len().try_into().unwrap_or_default();
+            stopped
+                .get_or_create(&labels(&[]))
+                .set(if status.phase == Some(Phase::Stopped) {
+                    machines
+                } else {
+                    0
+                });
             if let Some(first) = &status.certificate {
                 expiries
                     .get_or_create(&labels(&[]))
@@ -188,6 +197,13 @@ impl Collector for Clusters {
             "nico_cluster_blockers_by_class",
             help,
             &classes,
+        )?;
+        let help = "Number of machines of a cluster that a user has stopped";
+        encode(
+            &mut encoder,
+            "nico_cluster_stopped_machines",
+            help,
+            &stopped,
         )?;
         let help = "Number of etcd members in a cluster";
         encode(&mut encoder, "nico_cluster_etcd_members", help, &members)?;

@@ -10,6 +10,7 @@ mod grouping;
 mod hosts;
 mod lockouts;
 mod pods;
+mod power;
 mod protection;
 mod ranking;
 mod remediation;
@@ -69,6 +70,16 @@ impl Subject<'_> {
         self.report.phase == Some(Phase::Deleting)
     }
 
+    /// The condition `Ready` of a cluster that a user has stopped.
+    fn stop(&self) -> Option<&Concern> {
+        let reasons = [
+            ClusterReason::Stopping,
+            ClusterReason::Stopped,
+            ClusterReason::Starting,
+        ];
+        reasons.into_iter().find_map(|it| self.concern(it))
+    }
+
     /// Returns the most specific condition with this reason. The summaries only add to its message.
     fn concern(&self, reason: ClusterReason) -> Option<&Concern> {
         let summaries = [CONTROL_PLANE_READY, DATA_PLANE_READY, READY];
@@ -90,6 +101,9 @@ impl Subject<'_> {
         let deployed = report.target().unwrap_or_default();
         let target = short(report.origin_of(deployed));
         let first_line = |it: &Concern| Cause::of(&it.message).headline;
+        if let Some(stop) = self.stop() {
+            return stop.message.clone();
+        }
         if let Some(restore) = self.concern(ClusterReason::Restoring) {
             return format!("restoring the cluster: {}", first_line(restore));
         }
@@ -190,6 +204,7 @@ impl Subject<'_> {
         match report.running() {
             _ if self.cluster.is_deletion_paused() => "no further host is reset".to_owned(),
             _ if self.is_deleted() => "the cluster is being shut down".to_owned(),
+            _ if self.stop().is_some() => nodes,
             _ if self.concern(ClusterReason::EtcdQuorumLost).is_some() => {
                 "the cluster's API is down, and Pods that are running keep running".to_owned()
             }

@@ -154,7 +154,15 @@ pub fn report(snapshot: &Snapshot, status: &StatusReport) -> Inventory {
             .filter(|_| machine.spec.power.iter().all(|it| it.wake_on_lan.is_none()));
         reasons.extend(
             power
-                .and_then(|it| it.message.as_ref())
+                .and_then(|it| {
+                    let cause = machine
+                        .power_doubt()
+                        .or((!it.trust.is_proven() && !it.own_host).then_some("not verified"));
+                    it.message
+                        .clone()
+                        .or(cause
+                            .map(|it| format!("{it}; run `nico machines power verify {name}`")))
+                })
                 .map(|it| format!("power control: {it}")),
         );
         reasons.extend(machine.moved_to().map(|it| {
@@ -202,6 +210,9 @@ fn state(
 ) -> (String, Tone, Vec<String>) {
     let of = |state: &str, tone, reason: &str| (state.to_owned(), tone, vec![reason.to_owned()]);
     let conditions = machine.status.as_ref().map_or(&[][..], |it| &it.conditions);
+    if member.is_some_and(|it| it.state == super::machine_state::MachineState::Stopped) {
+        return of("Stopped", Tone::Plain, "its cluster is stopped");
+    }
     if machine.power_state() == PowerState::PoweredOff {
         let tone = if member.is_some() {
             Tone::Bad

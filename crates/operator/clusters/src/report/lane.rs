@@ -206,7 +206,9 @@ impl<'a> Lane<'a> {
             }
             (_, MachineState::Changing) => (Stage::Activate, Status::Running),
             (_, MachineState::Ready) if has_target => (Stage::Verify, Status::Done),
-            (_, MachineState::NotReady | MachineState::Unknown) if has_target => {
+            (_, MachineState::NotReady | MachineState::Unknown | MachineState::Stopped)
+                if has_target =>
+            {
                 (Stage::Verify, Status::Waiting)
             }
             _ => (Stage::Evaluate, Status::Waiting),

@@ -2,6 +2,7 @@
 //! I/O.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use nico_api::kubernetes_cluster::Phase;
 use nico_api::kubernetes_cluster::conditions::NODES_HEALTHY;
 use nico_api::kubernetes_cluster::{BlockerStatus, Change, KubernetesClusterStatus, NodeProblem};
 use nico_api::machine::conditions::REACHABLE;
@@ -42,6 +43,8 @@ pub enum MachineState {
     NotReady,
     /// The machine's configuration is being removed, or the machine is about to be released.
     Leaving,
+    /// A user has stopped the cluster, and the machine has not returned.
+    Stopped,
     /// The required objects could not be read, or the workload cluster is unreachable.
     Unknown,
 }
@@ -57,7 +60,7 @@ impl MachineState {
             Ready => Tone::Good,
             Missing | Failed | NotReady => Tone::Bad,
             Joining | Preparing | Draining | Changing | Leaving | Waiting => Tone::Busy,
-            Prepared | Unknown => Tone::Plain,
+            Prepared | Unknown | Self::Stopped => Tone::Plain,
         }
     }
 }
@@ -98,6 +101,13 @@ pub struct StateSummary {
 
 /// Derives the state of a machine.
 pub fn of(inputs: &MachineInputs<'_>) -> StateSummary {
+    if inputs.cluster.phase == Some(Phase::Stopped) && !inputs.is_ready {
+        return StateSummary {
+            state: MachineState::Stopped,
+            since: None,
+            waits_for: vec![],
+        };
+    }
     let (state, since) = state_of(inputs);
     let mut waits_for = vec![];
     if let Some(failure) = failure_of(inputs).filter(|_| state == MachineState::Failed) {

@@ -68,6 +68,7 @@ fn unread(unread: &[String], width: usize) -> Vec<Line> {
 pub fn cluster_tone(cluster: &ClusterReport) -> Tone {
     match cluster.phase {
         Some(Phase::Ready) if cluster.ready => Tone::Good,
+        Some(Phase::Stopped) => Tone::Plain,
         Some(Phase::Failed) => Tone::Bad,
         _ if cluster.silent || cluster.state() == "Degraded" => Tone::Bad,
         _ => Tone::Busy,

@@ -152,6 +152,13 @@ pub fn of_action(action: &Action) -> Option<Event> {
             "NodeRemediating",
             record.step()?.describe(machine.as_str()),
         )),
+        Action::DistrustPower { machine, cause } => Some(warning(
+            "PowerControlRevoked",
+            format!("{machine}: {cause}"),
+        )),
+        Action::RecordStop(None) => {
+            normal("ClusterStarted", "Update", "the stop has ended".to_owned())
+        }
         Action::RequestRepair { machine, operation }
             if operation.spec.type_ == OperationType::PowerCycle =>
         {

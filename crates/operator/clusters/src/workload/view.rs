@@ -75,8 +75,12 @@ pub(super) async fn read(
                 Err(error) => return Err(error),
             }
         }
-        for node in list.iter().filter(|it| summary(it).drain.is_some()) {
-            drains::read(client, &node.name_any(), query.skip, &mut view).await?;
+        for node in list
+            .iter()
+            .map(summary)
+            .filter(|it| it.drain.is_some() || it.is_out_of_service())
+        {
+            drains::read(client, &node.name, query.skip, &mut view).await?;
         }
     }
     Ok(view)

@@ -13,6 +13,7 @@
 //! `NICO_HOOK_TIMEOUT` is the number of seconds that a hook may take.
 
 pub mod restore;
+pub mod shutdown;
 
 use nico_etcd::MemberId;
 

@@ -17,10 +17,10 @@ use nico_runtime::context::Context;
 use nico_runtime::shutdown::before_sync;
 use nico_ssh::Access;
 
+use super::Guarded;
 use super::execute::execute;
 use super::observe::{inspect_host, observe};
-use super::plan::{Plan, plan, plan_for_host};
-use super::{Guarded, power};
+use super::plan::{Plan, Step, plan, plan_for_host, power};
 use crate::host_lock::HostLocks;
 use crate::metrics::ReconcileMetrics;
 
@@ -56,7 +56,7 @@ pub(crate) async fn run(
     if installed.await.is_none() {
         return;
     }
-    let power = PowerControl::new(context.clone());
+    let power = PowerControl::new(context.clone()).with_hosts(access.clone());
     let reconciler = Arc::new(Reconciler {
         power: power.clone(),
         context,
@@ -135,16 +135,15 @@ impl Reconciler {
         let (step, session) = match plan(&observed, Timestamp::now()) {
             Plan::Step(step) => (step, None),
             Plan::ReadPower(machine) => {
-                let work = Box::pin(power::advance(
-                    &self.power,
-                    &self.access,
-                    operation,
-                    machine,
-                ));
-                let Some(step) = self.context.fence.while_open(work).await else {
-                    return Ok(Some(CONFLICT_DELAY));
-                };
-                (step?, None)
+                let reading = Box::pin(self.power.read(machine)).await;
+                (
+                    power::after_reading(operation, machine, reading, Timestamp::now()),
+                    None,
+                )
+            }
+            Plan::Switch(machine, switch) => {
+                self.power.begin(machine, &switch).await?;
+                (Step::Wait(Duration::from_secs(1)), None)
             }
             Plan::InspectHost(machine) => {
                 let (session, host) = match inspect_host(&self.access, machine).await {

@@ -5,8 +5,10 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
 use kube::{Api, ResourceExt};
-use nico_api::labels::{CLUSTER_UID, OPERATION_CONTROLLER, ORIGINAL_UID, RECONCILE_AT};
-use nico_api::machine_operation::OperationPhase;
+use nico_api::labels::{
+    CLUSTER_UID, DRAINED, MAINTENANCE, OPERATION_CONTROLLER, ORIGINAL_UID, RECONCILE_AT,
+};
+use nico_api::machine_operation::{OperationPhase, ShutdownStep};
 use nico_api::{Machine, MachineOperation, MachineOperationStatus};
 use nico_distribution::{JoinCredentials, script};
 use nico_runtime::context::Context;
@@ -58,6 +60,16 @@ pub(super) async fn execute(
                 "annotations": {ORIGINAL_UID: operation.uid(), CLUSTER_UID: cluster},
             }}));
             api.patch(&name, &as_controller(), &patch).await.map(drop)
+        }
+        Step::BeginMaintenance => {
+            let machines: Api<Machine> = Api::namespaced(context.client.clone(), &namespace);
+            let patch = Patch::Merge(
+                json!({"metadata": {"annotations": {MAINTENANCE: "true", DRAINED: "true"}}}),
+            );
+            machines
+                .patch_metadata(&operation.spec.machine_ref.name, &as_controller(), &patch)
+                .await?;
+            return Ok(Some(Duration::ZERO));
         }
         Step::Report(status) => report(context, &api, operation, status).await,
         Step::Run(command) => {
@@ -189,6 +201,21 @@ async fn run(
                 task,
                 restart_once(&uid, observed.operation.spec.renew_certificates),
             )
+        }
+        Command::ShutDown(shutdown) => {
+            let left = Duration::try_from(shutdown.deadline.0.duration_since(Timestamp::now()))
+                .unwrap_or_default();
+            let task = Task {
+                description: "shut the host down",
+                label: "ShutDown",
+                timeout: left + Duration::from_secs(30),
+            };
+            let script = match shutdown.step {
+                ShutdownStep::Schedule => script::shutdown::schedule,
+                ShutdownStep::StopPods => script::shutdown::stop_pods,
+                ShutdownStep::Halt => script::shutdown::halt,
+            };
+            (task, script(left))
         }
         Command::DefragmentEtcd => {
             let task = Task {

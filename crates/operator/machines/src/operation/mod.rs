@@ -9,7 +9,6 @@
 //! - `plan`: decides the next step, without I/O
 //! - `execute`: writes to the API server and runs commands on the host
 //! - `join`: carries join credentials from a control plane to the host
-//! - `power`: switches the power
 //! - `remote`: runs one script and words its failure
 
 mod controller;
@@ -17,7 +16,6 @@ mod execute;
 mod join;
 mod observe;
 mod plan;
-mod power;
 mod remote;
 
 pub(crate) use controller::run;

@@ -94,6 +94,7 @@ pub(super) async fn inspect_host(
     let state = host::inspect(&session).await;
     let state = state.map_err(|error| chain(&error))?;
     let host = Host {
+        is_own: state.boot.as_deref().is_some_and(nico_power::is_own_boot),
         boot_id: state.boot.ok_or("the host reports no boot ID")?,
         is_activating: state.is_guarded,
         has_fallen_back: state.is_trial_requested && state.trial == Some(TrialState::Failed),

@@ -8,7 +8,8 @@ use std::time::Duration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use nico_api::machine_operation::{OperationPhase, OperationType};
+use nico_api::machine_operation::{OperationPhase, OperationType, Shutdown, ShutdownStep};
+use nico_api::power_switch::Switch;
 use nico_api::{Machine, MachineOperation, MachineOperationStatus, labels};
 use nico_distribution::JoinRole;
 use nico_etcd::MemberId;
@@ -65,6 +66,8 @@ pub(super) struct Host {
     pub(super) is_activating: bool,
     /// Whether the last reboot that NICO asked for was a trial boot, and has ended in the previous system.
     pub(super) has_fallen_back: bool,
+    /// Whether NICO itself runs on the host.
+    pub(super) is_own: bool,
 }
 
 /// The result of planning before the host is contacted.
@@ -74,8 +77,10 @@ pub(super) enum Plan<'a> {
     Step(Step),
     /// The step depends on the host: see [`plan_for_host`].
     InspectHost(&'a Machine),
-    /// The step depends on the power control: see [`power::next`].
+    /// The step depends on the power control: see [`power::after_reading`].
     ReadPower(&'a Machine),
+    /// The switch has to be stored on the Machine.
+    Switch(&'a Machine, Box<Switch>),
 }
 
 /// The next step of an operation.
@@ -88,6 +93,8 @@ pub(super) enum Step {
     Report(MachineOperationStatus),
     /// Runs a command on the host: see [`status_after`].
     Run(Command),
+    /// Puts the Machine in maintenance.
+    BeginMaintenance,
     /// Waits for this duration.
     Wait(Duration),
     /// Deletes the operation.
@@ -103,6 +110,8 @@ pub(super) enum Command {
     RestartKubernetes,
     /// Removes the etcd member if it still exists.
     RemoveEtcdMember(MemberId),
+    /// Takes a step of the shutdown.
+    ShutDown(Shutdown),
     /// Defragments the etcd member.
     DefragmentEtcd,
     /// Joins with new credentials from the Machine `through`, if the host still waits for them.
@@ -155,7 +164,27 @@ pub(super) fn plan(observed: &Observed, now: Timestamp) -> Plan<'_> {
         return report(finished(operation, OperationPhase::Failed, message, now));
     }
     if operation.spec.type_.is_power() {
-        return power::waits(observed, machine, now).map_or(Plan::ReadPower(machine), report);
+        return power::plan(observed, machine, now);
+    }
+    if operation.spec.type_ == OperationType::Maintenance {
+        return match lacks_approval(operation, machine) || operation.has_expired_permit(now) {
+            _ if machine.is_drained_for_maintenance() => report(finished(
+                operation,
+                OperationPhase::Succeeded,
+                "The machine is in maintenance",
+                now,
+            )),
+            true => report(waiting(operation, &awaits_approval(machine), now)),
+            false => Plan::Step(Step::BeginMaintenance),
+        };
+    }
+    if operation.spec.shutdown.is_some() && operation.has_expired_permit(now) {
+        return report(finished(
+            operation,
+            OperationPhase::Failed,
+            "The deadline has passed",
+            now,
+        ));
     }
     if let Some(status) = stopped_join(observed, machine, now) {
         return report(status);
@@ -164,7 +193,7 @@ pub(super) fn plan(observed: &Observed, now: Timestamp) -> Plan<'_> {
         return Plan::InspectHost(machine);
     }
     let message = match &observed.conflict {
-        _ if machine.is_in_maintenance() => in_maintenance(machine),
+        _ if is_held(operation, machine) => in_maintenance(machine),
         _ if lacks_approval(operation, machine) || operation.has_expired_permit(now) => {
             awaits_approval(machine)
         }
@@ -215,8 +244,17 @@ pub(super) fn plan_for_host(
 ) -> Step {
     let is_running = operation.phase() == OperationPhase::Running;
     let is_disruptive = operation.spec.type_.is_disruptive();
+    let halted = || {
+        Step::Report(finished(
+            operation,
+            OperationPhase::Succeeded,
+            "The host has shut down",
+            now,
+        ))
+    };
     let host = match host {
         Ok(host) => host,
+        Err(_) if is_halting(operation) => return halted(),
         Err(cause) => {
             let cause = format!("The host is unreachable: {cause}");
             return Step::Report(unreachable(operation, &cause, now));
@@ -235,7 +273,14 @@ pub(super) fn plan_for_host(
         };
         return Step::Report(finished(operation, phase, message, now));
     }
-    if machine.is_in_maintenance() {
+    if is_halting(operation) {
+        return if has_rebooted {
+            halted()
+        } else {
+            Step::Wait(Duration::from_secs(1))
+        };
+    }
+    if is_held(operation, machine) {
         return Step::Report(waiting(operation, &in_maintenance(machine), now));
     }
     if operation.has_expired_permit(now) {
@@ -258,6 +303,7 @@ pub(super) fn plan_for_host(
             started_at: Some(Time(now)),
             finished_at: None,
             powered_off_at: None,
+            own_host: host.is_own,
             boot_id: Some(host.boot_id.clone()),
         });
     }
@@ -266,6 +312,15 @@ pub(super) fn plan_for_host(
         return Step::Report(waiting(operation, &last, now));
     }
     Step::Run(command)
+}
+
+/// A machine in maintenance is not changed, but shuts down with its cluster.
+fn is_held(operation: &MachineOperation, machine: &Machine) -> bool {
+    machine.is_in_maintenance() && operation.spec.shutdown.is_none()
+}
+
+fn is_halting(operation: &MachineOperation) -> bool {
+    status(operation).powered_off_at.is_some()
 }
 
 /// Returns the status after a command has run.
@@ -283,6 +338,17 @@ pub(super) fn status_after(
             succeeded(&format!("The etcd member {member} has been removed"))
         }
         (Command::DefragmentEtcd, Ok(())) => succeeded("The etcd member has been defragmented"),
+        (Command::ShutDown(shutdown), Ok(())) => match shutdown.step {
+            ShutdownStep::Schedule => succeeded(&format!(
+                "The host shuts down by {:.0}",
+                shutdown.deadline.0
+            )),
+            ShutdownStep::StopPods => succeeded("The Pods have ended"),
+            ShutdownStep::Halt => MachineOperationStatus {
+                powered_off_at: Some(Time(now)),
+                ..status(operation)
+            },
+        },
         (Command::Join { .. }, Ok(())) => succeeded("The host has joined the cluster"),
         // A host that is already shutting down refuses another reboot.
         (Command::Reboot { .. }, Err(CommandError::Failed(cause)))
@@ -312,8 +378,21 @@ fn command(operation: &MachineOperation, host: &Host) -> Result<Command, &'stati
             let fault = "spec.etcdMember is not the hexadecimal ID of a member";
             Command::RemoveEtcdMember(member.ok_or(fault)?)
         }
-        OperationType::PowerOn | OperationType::PowerOff | OperationType::PowerCycle => {
+        OperationType::PowerOn
+        | OperationType::PowerOff
+        | OperationType::PowerCycle
+        | OperationType::Maintenance => {
             return Err("this type runs no command");
+        }
+        OperationType::ShutDown => {
+            let mut shutdown = spec.shutdown.clone().ok_or("spec.shutdown is missing")?;
+            // The cluster does not know yet that this host has to be the last one.
+            if let Some(end) = labels::permit_expiry(operation)
+                .filter(|_| host.is_own && shutdown.step == ShutdownStep::Schedule)
+            {
+                shutdown.deadline.0 += end.duration_since(shutdown.deadline.0) / 2;
+            }
+            Command::ShutDown(shutdown)
         }
         OperationType::DefragmentEtcd => Command::DefragmentEtcd,
         OperationType::Join => {
@@ -331,6 +410,7 @@ fn describe(command: &Command) -> String {
         Command::Reboot { .. } => "Rebooting the host".to_owned(),
         Command::RestartKubernetes => "Restarting Kubernetes".to_owned(),
         Command::RemoveEtcdMember(member) => format!("Removing the etcd member {member}"),
+        Command::ShutDown(_) => "Shutting down".to_owned(),
         Command::DefragmentEtcd => "Defragmenting the etcd member".to_owned(),
         Command::Join { through, .. } => format!("Joining the cluster through {through}"),
     }

@@ -141,13 +141,61 @@ async fn a_reset_is_repeated_only_while_the_bmc_is_busy() {
 async fn a_bmc_that_hangs_times_out() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let found = System::find(
-        web(),
+        Web::new(web().credentials, "", Duration::from_secs(1)),
         &format!("http://{}", listener.local_addr().unwrap()),
         &machine(),
     )
     .await;
     assert_eq!(
         found.err(),
-        Some(Error::Unreachable("timed out after 10s".to_owned()))
+        Some(Error::Unreachable("timed out after 1s".to_owned()))
     );
+}
+
+#[tokio::test]
+async fn a_redirect_is_followed_only_on_the_same_host() {
+    for (location, succeeds) in [
+        ("/reset/", true),
+        ("http://127.0.0.1/reset/", true),
+        ("http://127.0.0.2/reset/", false),
+        ("/reset", false),
+    ] {
+        let system = system(move |line, _, body| match line {
+            "GET /own" => Some((308, Some(("location", "/own/")), Value::Null)),
+            "GET /own/" => Some((200, None, own())),
+            "POST /reset" => Some((308, Some(("location", location)), Value::Null)),
+            _ => accept(line == "POST /reset/" && body["ResetType"] == "ForceOff"),
+        });
+        assert_eq!(
+            system.await.switch(false).await.is_ok(),
+            succeeds,
+            "{location}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn an_empty_list_of_resets_allows_all() {
+    let mut own = own();
+    own["Actions"]["#ComputerSystem.Reset"]["ResetType@Redfish.AllowableValues"] = json!([]);
+    let system = system(move |line, _, body| match line {
+        "GET /own" => Some((200, None, own.clone())),
+        _ => accept(body["ResetType"] == "On"),
+    });
+    system.await.switch(true).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_bmc_without_a_common_cipher_is_told_apart_from_one_that_is_down() {
+    use std::io::Write;
+    const HANDSHAKE_FAILURE: [u8; 7] = [21, 3, 3, 0, 2, 2, 40];
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("https://{}", listener.local_addr().unwrap());
+    std::thread::spawn(move || {
+        let mut stream = listener.accept()?.0;
+        stream.write_all(&HANDSHAKE_FAILURE)?;
+        std::io::copy(&mut stream, &mut std::io::sink())
+    });
+    let error = System::find(web(), &url, &machine()).await.err().unwrap();
+    assert!(error.to_string().contains("TLS is too old"), "{error}");
 }

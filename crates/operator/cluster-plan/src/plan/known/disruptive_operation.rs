@@ -4,7 +4,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::Change;
 use nico_api::machine_operation::{OperationPhase, OperationType};
-use nico_api::node_change::NodeChange;
+use nico_api::node_change::{DrainKind, NodeChange};
 use nico_api::{MachineOperation, labels};
 use nico_etcd::MemberId;
 
@@ -19,6 +19,8 @@ pub struct Operation {
     pub type_: OperationType,
     /// Whether the cluster has created the operation to repair the machine.
     pub is_repair: bool,
+    /// The drain that precedes a user's operation.
+    pub drain: Option<DrainKind<'static>>,
     /// The operation's resourceVersion.
     pub version: String,
     /// The etcd member that the operation removes; `None` for a reboot or a restart.
@@ -78,6 +80,12 @@ impl Operation {
             version: operation.resource_version().unwrap_or_default(),
             etcd_member,
             type_: operation.spec.type_,
+            drain: match operation.spec.type_ {
+                type_ if type_.is_power() => Some(DrainKind::Power),
+                type_ => (type_ == OperationType::Maintenance
+                    || operation.spec.drain && type_.is_disruptive())
+                .then_some(DrainKind::Maintenance),
+            },
             is_repair: !is_users && !operation.annotations().contains_key(labels::RESTART),
             has_started: operation.phase() != OperationPhase::Pending,
             name: operation.name_any(),

@@ -102,6 +102,10 @@ pub enum Blocker {
     BackupFirst(String),
     #[error("{0}")]
     Remediation(Stop),
+    #[error("its power control has failed: {0}")]
+    PowerControl(String),
+    #[error("{0} is drained for maintenance")]
+    InMaintenance(MachineName),
     #[error("{0}")]
     RemovalNotApproved(String),
     #[error("{0}")]
@@ -148,6 +152,10 @@ pub enum Stop {
     NoSpare,
     #[error("it is replaced only once it is known to be off")]
     NotOff,
+    #[error("its power control is not verified")]
+    Unverified,
+    #[error("NICO runs on it, and never cuts its own power")]
+    OwnHost,
 }
 
 /// The reason why the gates have not passed.
@@ -196,6 +204,7 @@ impl Blocker {
             | Self::PodsStarting(_)
             | Self::PodsDisplaced(_)
             | Self::MemberRemovalFirst
+            | Self::InMaintenance(_)
             | Self::NodeRemains => Reason::AnotherChangeFirst,
             Self::UpdatedNodesDown(_) => Reason::UpdatedNodeDown,
             Self::TaintNotApproved => Reason::TaintNotApproved,
@@ -214,7 +223,7 @@ impl Blocker {
             Self::VersionSkew(_) => Reason::VersionSkew,
             Self::RemovalNotApproved(_) => Reason::RemovalNotApproved,
             Self::SettingNotApproved(_) => Reason::SettingNotApproved,
-            Self::Remediation(_) => Reason::RemediationStopped,
+            Self::Remediation(_) | Self::PowerControl(_) => Reason::RemediationStopped,
             Self::BackupFirst(_) => Reason::BackupFirst,
             Self::OutsideWindow(_) => Reason::OutsideWindow,
             Self::GateBefore(GateWait::Closed(..)) | Self::GateAfter(GateWait::Closed(..)) => {

@@ -6,6 +6,7 @@ use nico_distribution::Distribution;
 
 use crate::plan::known::disruptive_operation::Operation;
 use crate::plan::known::etcd::Peer;
+use crate::plan::known::power::Maintenance;
 use crate::plan::known::readiness::{ApplyError, MachineState};
 use crate::role::Role;
 
@@ -99,6 +100,16 @@ impl RolloutNode<'_> {
     }
 }
 
+/// Whether a user may take a serving machine down at any moment. A request to switch it off takes over from there.
+fn is_set_aside(machine: &MachineState) -> bool {
+    machine.host.power.maintenance == Some(Maintenance::Drained)
+        && !machine.facts.is_down()
+        && machine
+            .operations
+            .iter()
+            .all(|it| it.finished_at.is_some() || !it.type_.is_power())
+}
+
 /// The cluster, including the disruptions that the current plan has started so far.
 #[derive(Debug)]
 pub(crate) struct ClusterState<'a> {
@@ -130,7 +141,10 @@ impl<'a> ClusterState<'a> {
                 stage,
                 is_activating: machine.is_applying() || is_falling_back,
                 is_restarting: false,
-                active: join.or(operation.map(Operation::change)).or(update),
+                active: join
+                    .or(operation.map(Operation::change))
+                    .or(update)
+                    .or(is_set_aside(machine).then_some(Change::Reboot)),
             }
         };
         Self {
@@ -172,6 +186,9 @@ impl<'a> ClusterState<'a> {
         let mut nodes = self.nodes.iter().filter(|it| holds(it));
         nodes.find_map(|node| match node.active? {
             Change::Remove => Some(Blocker::MemberRemovalFirst),
+            _ if is_set_aside(node.machine) => {
+                Some(Blocker::InMaintenance(node.machine.machine.clone()))
+            }
             change => after(change, [node.machine]),
         })
     }

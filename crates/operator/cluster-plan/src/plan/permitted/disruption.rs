@@ -5,7 +5,7 @@
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use nico_api::EtcdRestore;
-use nico_api::kubernetes_cluster::{Change, MaintenanceScope};
+use nico_api::kubernetes_cluster::{Change, MaintenanceScope, Stop};
 use nico_api::node_change::Kind;
 
 use super::{
@@ -38,6 +38,11 @@ impl Permit {
         restore: &EtcdRestore,
     ) -> Option<Self> {
         (restore.is_running() && restore.is_approved()).then(|| Self(input.now + Self::LIFETIME))
+    }
+
+    /// The override for a user's request to stop the whole cluster.
+    pub(in crate::plan) fn for_stop(stop: &Stop) -> Self {
+        Self(stop.deadline)
     }
 
     pub(crate) fn expires(self) -> Timestamp {
@@ -84,6 +89,8 @@ pub(crate) enum Disruption<'a> {
     Taint(&'a MachineState),
     /// The unhealthy machine takes a step of its remediation.
     Remediate(&'a MachineState),
+    /// A machine that has been replaced is switched off again, or loses its new Node.
+    KeepOut,
 }
 
 impl<'a> Disruption<'a> {
@@ -96,7 +103,7 @@ impl<'a> Disruption<'a> {
                 (!is_draining && !machine.keeps_its_system()).then_some(machine)
             }
             Self::Operation(machine, operation) => {
-                let is_drained = operation.type_.is_power() && machine.drain().is_some();
+                let is_drained = operation.drain.is_some() && machine.drain().is_some();
                 let is_new = !operation.has_started && operation.restart.is_none() && !is_drained;
                 (is_new && operation.etcd_member.is_none()).then_some(machine)
             }
@@ -118,6 +125,7 @@ impl<'a> Disruption<'a> {
             | Self::DeleteNode(_)
             | Self::Defragment(_)
             | Self::Remediate(_)
+            | Self::KeepOut
             | Self::RemoveMember(_) => None,
         };
         machine.filter(|it| it.facts.is_serving())
@@ -249,6 +257,7 @@ pub(crate) fn check(
         {
             blockers.extend(restart_rules::quorum_at_risk(cluster, machine));
         }
+        Disruption::KeepOut => blockers.extend(remediation_rules::keeping_out(cluster)),
         Disruption::Remediate(machine) => {
             blockers.extend(remediation_rules::blocker(cluster, machine));
         }

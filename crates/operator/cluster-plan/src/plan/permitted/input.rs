@@ -22,6 +22,7 @@ use crate::plan::desired::selection::Spare;
 use crate::plan::known::disruptive_operation::Operation;
 use crate::plan::known::etcd::{Membership, Peer};
 use crate::plan::known::readiness::MachineState;
+use crate::plan::known::replaced::Replaced;
 use crate::role::Role;
 
 use super::blocker::Blocker;
@@ -63,6 +64,8 @@ pub struct RolloutInput<'a> {
     pub remediation: Option<&'a Remediation>,
     /// The replacement for a failed machine of each role.
     pub spares: &'a BTreeMap<Role, Spare>,
+    /// The machines that spares have replaced.
+    pub replaced: &'a [Replaced],
     /// The state of the maintenance windows, if disruptions have to wait for one.
     pub closed_window: Option<&'a window::Closed>,
     /// The hash that identifies this rollout. Failures of other rollouts do not count.

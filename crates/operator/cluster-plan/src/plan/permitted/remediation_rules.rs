@@ -2,7 +2,7 @@
 
 use nico_etcd::Quorum;
 
-use super::blocker::{Blocker, Stop};
+use super::blocker::{Blocker, Stop, names};
 use super::cluster::ClusterState;
 use super::restart_rules::quorum_at_risk;
 use super::stage::Stage;
@@ -30,6 +30,27 @@ pub(super) fn blocker(cluster: &ClusterState<'_>, machine: &MachineState) -> Opt
     general
         .or_else(|| control_plane(cluster, machine))
         .or_else(|| quorum_at_risk(cluster, machine))
+}
+
+/// A replaced machine may have become an etcd member again.
+pub(super) fn keeping_out(cluster: &ClusterState<'_>) -> Option<Blocker> {
+    let input = cluster.input;
+    let unhealthy =
+        cluster.that(|it| it.machine.is_control_plane() && !it.machine.facts.is_serving());
+    let strangers = input
+        .peers()
+        .iter()
+        .filter(|it| it.machine.is_none() && it.votes())
+        .count();
+    let rest = input.etcd.map(|it| Quorum {
+        healthy: it.quorum().healthy.saturating_sub(strangers),
+        ..it.quorum()
+    });
+    (input.paused.then_some(Blocker::Paused))
+        .or(input.uncertainty())
+        .or(names(unhealthy).map(Blocker::ControlPlaneUnhealthy))
+        .or(cluster.busy(|it| it.machine.is_control_plane()))
+        .or(rest.filter(|it| !it.holds()).map(Blocker::EtcdQuorumAtRisk))
 }
 
 /// The member of a Node that is down may still vote. Unlike an update, a repair makes no exception for small clusters.

@@ -24,7 +24,7 @@ const RECONNECTION: Duration = Duration::from_secs(60);
 pub(crate) fn is_watched(node: &RolloutNode<'_>) -> bool {
     node.stage == Stage::Current
         && node.machine.watch().is_some()
-        && !node.machine.host.power.is_left_alone
+        && !node.machine.host.power.is_left_alone()
 }
 
 fn is_silent(input: &RolloutInput<'_>, machine: &MachineState) -> bool {

@@ -28,6 +28,7 @@ use nico_api::reason::ClusterReason as Reason;
 
 use crate::naming;
 use crate::observed::{Comparison, KubeconfigState, Observed, Source};
+use crate::plan::steps::stop;
 use crate::role::Role;
 
 use crate::plan::desired::selection::PlaneSelection;
@@ -199,6 +200,61 @@ pub fn while_deleting(
         conditions: with_conditions(observed, now, [(kind::READY, ready)]),
         ..last_status(observed)
     }
+}
+
+/// The status of a cluster that a user has stopped. It keeps the rollout as it was, and reports no failures.
+pub(crate) fn while_stopped(
+    observed: &Observed,
+    progress: &stop::Progress,
+    now: Timestamp,
+) -> KubernetesClusterStatus {
+    let last = last_status(observed);
+    let kinds = [
+        kind::READY,
+        kind::CONTROL_PLANE_READY,
+        kind::DATA_PLANE_READY,
+        kind::NODES_HEALTHY,
+        kind::ETCD_HEALTHY,
+    ];
+    let states = kinds.map(|it| {
+        (
+            it,
+            ConditionState::new(false, progress.reason, &*progress.message),
+        )
+    });
+    let mut status = KubernetesClusterStatus {
+        phase: Some(Phase::Stopped),
+        observed_generation: observed.cluster.metadata.generation,
+        blockers: vec![],
+        unhealthy_nodes: vec![],
+        api_servers: vec![],
+        etcd: None,
+        last_backup: backups::last(observed),
+        conditions: with_conditions(observed, now, states),
+        ..last
+    };
+    for (plane, summary, members) in [
+        (
+            &mut status.control_plane,
+            &mut status.control_plane_ready,
+            &status.selected_control_plane_machines,
+        ),
+        (
+            &mut status.data_plane,
+            &mut status.data_plane_ready,
+            &status.selected_data_plane_machines,
+        ),
+    ] {
+        let plane = plane.get_or_insert_default();
+        plane.ready_machines = members
+            .iter()
+            .filter(|it| progress.ready.contains(it))
+            .cloned()
+            .collect();
+        plane.ready = count(plane.ready_machines.iter());
+        *summary = Some(format!("{}/{}", plane.ready, plane.total));
+    }
+    status
 }
 
 fn with_conditions<const N: usize>(

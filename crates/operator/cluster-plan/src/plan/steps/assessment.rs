@@ -19,6 +19,7 @@ use crate::observed::{Observed, OwnedSecret, Source};
 use crate::plan::desired::attempt::Attempt;
 use crate::plan::desired::commits;
 use crate::plan::known::disruptive_operation::is_defragmenting;
+use crate::plan::known::replaced;
 use crate::plan::permitted::blocker::{Blocked, Blocker};
 use crate::plan::permitted::taints;
 use crate::role::Role;
@@ -258,6 +259,7 @@ fn assess_with(
         skips_soak: skips_gates,
         remediation: observed.cluster.spec.remediation.as_deref(),
         spares: &selection::spares(inventory),
+        replaced: &replaced::all(inventory, now),
         closed_window: closed_window.as_ref(),
         attempt: &attempt.hash,
         commit: target.as_ref().map(|it| &*it.commit),

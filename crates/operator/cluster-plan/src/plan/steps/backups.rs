@@ -101,7 +101,7 @@ pub(crate) fn before_removal(observed: &Observed, now: Timestamp) -> Option<Stri
 }
 
 /// Requests a backup, unless one is in progress or has just failed.
-fn request(observed: &Observed, trigger: Trigger, now: Timestamp) -> Option<Action> {
+pub(super) fn request(observed: &Observed, trigger: Trigger, now: Timestamp) -> Option<Action> {
     let delay = match (trigger, interval(observed)) {
         (Trigger::Schedule, Some(interval)) => RETRY.min(interval),
         _ => URGENT_RETRY,
@@ -124,6 +124,11 @@ pub(crate) fn due(observed: &Observed, rollout: &RolloutPlan, now: Timestamp) ->
         };
         return request(observed, trigger, now);
     }
+    scheduled(observed, now)
+}
+
+/// The backup that the schedule asks for now.
+pub(super) fn scheduled(observed: &Observed, now: Timestamp) -> Option<Action> {
     let interval = interval(observed).filter(|_| last_status(observed).revision.is_some())?;
     let is_due = last_good(observed).is_none_or(|it| has_elapsed(it.time(), interval, now));
     request(observed, Trigger::Schedule, now).filter(|_| is_due)

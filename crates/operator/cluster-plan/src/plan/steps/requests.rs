@@ -2,6 +2,8 @@
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
+use nico_api::kubernetes_cluster::Stop;
+use nico_api::machine_operation::Shutdown;
 use nico_api::machine_operation::{Join, JoinRole, MachineOperationSpec, OperationType};
 use nico_api::names::MachineName;
 use nico_api::node_change::NodeChange;
@@ -94,10 +96,7 @@ pub(crate) fn repair(
     (type_, permit): (OperationType, Option<Permit>),
     occasion: Timestamp,
 ) -> MachineOperation {
-    let spec = MachineOperationSpec {
-        immediate: type_.is_power(),
-        ..MachineOperationSpec::new(machine.as_str(), type_)
-    };
+    let spec = MachineOperationSpec::new(machine.as_str(), type_);
     let name = naming::operation(
         &observed.name(),
         "repair",
@@ -109,6 +108,26 @@ pub(crate) fn repair(
         Some(permit) => approved(operation, permit, HealthCheck::default()),
         None => operation,
     }
+}
+
+/// The operation for one step in the shutdown of a host.
+pub(crate) fn shutdown(
+    observed: &Observed,
+    machine: &MachineName,
+    stop: &Stop,
+    shutdown: Shutdown,
+) -> MachineOperation {
+    let occasion = format!("{:?} {}", shutdown.step, stop.requested_at);
+    let name = naming::operation(&observed.name(), "stop", machine.as_str(), &occasion);
+    let spec = MachineOperationSpec {
+        shutdown: Some(shutdown),
+        ..MachineOperationSpec::new(machine.as_str(), OperationType::ShutDown)
+    };
+    approved(
+        owned_operation(observed, &name, spec),
+        Permit::for_stop(stop),
+        HealthCheck::default(),
+    )
 }
 
 fn approved(

@@ -16,11 +16,13 @@
 //! - [`membership`], [`defragmenting`]: the changes of etcd
 //! - [`trials`]: the verdict on a system that has booted once
 //! - [`nodes`]: labels, annotations and taints
-//! - [`power`], [`remediation`]: machines that are switched off, and the repair of unhealthy ones
+//! - [`power`], [`remediation`]: machines that are switched off, and the repair of unhealthy ones, with its [`cuts`] and the machines that it
+//!   has [`replaced`]
 //! - [`conversion`]: the action for each [`Move`]
 
 mod blame;
 pub(crate) mod conversion;
+mod cuts;
 mod defragmenting;
 mod departure;
 mod drain;
@@ -37,6 +39,7 @@ mod phases;
 mod power;
 mod reconfigure;
 mod remediation;
+mod replaced;
 mod restarts;
 mod state;
 mod trials;
@@ -214,7 +217,8 @@ impl Planner<'_> {
             *name == machine.machine
                 && !matches!(
                     step,
-                    Move::Act(Action::EditNode { .. }) | Move::RecordRemediation(_)
+                    Move::Act(Action::EditNode { .. } | Action::DistrustPower { .. })
+                        | Move::RecordRemediation(_)
                 )
         })
     }
@@ -278,7 +282,7 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
     reconfigure::plan(&mut planner);
     joining::plan(&mut planner);
 
-    // 3. Restarts, power requests and taints, by urgency: certificates expire, and a user waits. They mark their Nodes as in use,
+    // 3. Restarts, requested drains and taints, by urgency: certificates expire, and a user waits. They mark their Nodes as in use,
     //    because the next step uncordons all others.
     let restarts = restarts::plan(&mut planner, failure.is_some());
     power::plan(&mut planner);
@@ -312,6 +316,7 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
     // 7. Removals and upkeep can wait, and so take what is left. A departure has the first claim on the one etcd member that a
     //    plan may remove.
     departure::plan(&mut planner);
+    replaced::keep_out(&mut planner);
     defragmenting::approve(&mut planner);
     membership::clean_up(&mut planner);
     join_operations::clean_up(&mut planner);

@@ -18,6 +18,7 @@ use crate::world::World;
 
 /// Every cluster matches its spec, or reports why it cannot start.
 pub(crate) fn of_final_state(world: &World) -> Result<(), String> {
+    super::power::of_final_state(world)?;
     for number in 0..world.clusters.len() {
         of_final_cluster_state(world, number)?;
     }
@@ -218,7 +219,10 @@ fn members_match_control_planes(
 fn operations_have_finished(world: &World, cluster: &Cluster) -> Result<(), String> {
     let left = world.operations.iter().find(|operation| {
         cluster.selects(&operation.spec.machine_ref.name.parse().unwrap())
-            && match operation.spec.type_.is_disruptive() || operation.spec.type_.is_power() {
+            && match operation.spec.type_.is_disruptive()
+                || operation.spec.type_.is_power()
+                || operation.spec.shutdown.is_some()
+            {
                 true => !operation.is_finished(),
                 // A defragmentation stays for a day, which limits how often it runs.
                 false if operation.spec.type_ == OperationType::DefragmentEtcd => {

@@ -4,7 +4,7 @@ use super::*;
 use crate::events::Distribution;
 use crate::events::Event::{PowerOff, Strand, ToggleSsh};
 
-/// Plays events in a cluster with three workers and a spare, and then half an hour in which the operator keeps crashing.
+/// Plays events in a cluster with three workers and a spare, and then 35 minutes in which the operator keeps crashing.
 /// Returns the operations, each with the number of its host.
 fn repairs(distribution: Distribution, control_planes: usize, events: &[Event]) -> (World, String) {
     let setup = Setup {
@@ -29,7 +29,7 @@ fn repairs(distribution: Distribution, control_planes: usize, events: &[Event]) 
         Event::Probe,
     ]
     .repeat(5);
-    for event in [crash, work].concat().repeat(36) {
+    for event in [crash, work].concat().repeat(42) {
         let running = Vec::from_iter(
             world
                 .hosts

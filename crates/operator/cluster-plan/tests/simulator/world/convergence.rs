@@ -47,16 +47,11 @@ impl World {
         self.is_git_reachable = true;
         self.is_evaluation_slow = false;
         for host in self.hosts.values_mut() {
-            host.power(true, self.now);
             host.is_ssh_up = true;
             host.has_api_server_fault = false;
         }
-        let machines = self.machines.iter();
-        let in_maintenance = machines.filter(|(_, machine)| machine.spec.maintenance);
-        let in_maintenance: Vec<_> = in_maintenance.map(|(name, _)| name.clone()).collect();
-        for name in in_maintenance {
-            self.change(&name, |machine| machine.spec.maintenance = false);
-        }
+        self.recover_power();
+        self.end_maintenance();
         for cluster in &mut self.clusters {
             cluster.object.spec.paused = false;
             cluster.is_partitioned = false;
@@ -104,6 +99,9 @@ impl World {
         for _ in 0..80 + 80 * machines {
             let lines_logged = self.lines_logged;
             self.round(30)?;
+            // A user may have asked for these before the faults stopped.
+            self.recover_power();
+            self.end_maintenance();
             self.follow_refusals();
             self.fix_workloads();
             self.push_fixes();

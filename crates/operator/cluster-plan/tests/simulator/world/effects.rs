@@ -62,8 +62,9 @@ impl World {
             Event::ToggleTaint(number) => self.toggle_taint(number),
             Event::FailOperation => self.fails_next_operation = true,
             Event::Probe => {
+                self.run_shutdown_timers();
                 self.probe_machines();
-                self.read_power();
+                self.drive_power()?;
             }
             Event::Run { rounds, seconds } => {
                 for _ in 0..rounds {
@@ -85,10 +86,21 @@ impl World {
                 let name = self.host_name(number);
                 self.hosts.get_mut(&name).unwrap().has_api_server_fault ^= true;
             }
-            Event::ToggleMaintenance(number) => {
-                let name = self.host_name(number);
-                self.change(&name, |machine| machine.spec.maintenance ^= true);
+            Event::ToggleMaintenance(number) => self.toggle_maintenance(&self.host_name(number)),
+            Event::Plug(number, event) => self.affect_plug(&self.host_name(number), event),
+            Event::DropRemediation(number) => self.cluster(number).object.spec.remediation = None,
+            Event::RunNicoOn(number) => self.own_host = Some(number),
+            Event::Stop(number) => self.stop(number),
+            Event::Start(number) => self.start_cluster(number),
+            Event::Drain(number, type_) => {
+                self.request(&self.host_name(number), type_);
+                self.operations.last_mut().unwrap().spec.drain = true;
             }
+            Event::Freeze(number) => self
+                .hosts
+                .get_mut(&self.host_name(number))
+                .unwrap()
+                .power(false, self.now),
             Event::ShutDownForMaintenance(number) => {
                 let name = self.host_name(number);
                 self.change(&name, |machine| machine.spec.maintenance = true);
@@ -283,7 +295,9 @@ impl World {
     fn power(&mut self, number: usize, on: bool) {
         let name = self.host_name(number);
         let now = self.now;
-        self.hosts.get_mut(&name).unwrap().power(on, now);
+        let host = self.hosts.get_mut(&name).unwrap();
+        host.plug.is_off = !on;
+        host.power(on, now);
     }
 
     fn node(&mut self, number: usize, change: impl FnOnce(&mut NodeObject)) {

@@ -247,6 +247,11 @@ impl World {
                             .all(|it| it.key != UNINITIALIZED);
                 }
                 None => {
+                    node.has_pod &= node
+                        .settings
+                        .taints
+                        .iter()
+                        .all(|it| it.key != nico_api::labels::OUT_OF_SERVICE);
                     node.reports_ready &= now - node.renewed_at.max(reachable_since) < GRACE_PERIOD;
                 }
             }

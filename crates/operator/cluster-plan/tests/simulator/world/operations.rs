@@ -83,6 +83,11 @@ impl World {
         let machine: MachineName = operation.spec.machine_ref.name.parse().unwrap();
         let next = match operation.phase() {
             _ if operation.spec.type_.is_power() => self.switch(&operation, &machine)?,
+            _ if operation.spec.shutdown.is_some()
+                && operation.has_expired_permit(at(self.now)) =>
+            {
+                Some(OperationPhase::Failed)
+            }
             OperationPhase::Running => self.advance(&operation, &machine)?,
             _ => self.start(&operation, &machine),
         };
@@ -101,6 +106,7 @@ impl World {
         if phase == OperationPhase::Running {
             status.started_at = Some(Time(at(self.now)));
             status.boot_id = Some(self.hosts[&machine].boots.to_string());
+            status.own_host = self.own_host == Some(self.hosts[&machine].number);
         } else {
             status.finished_at = Some(Time(at(self.now)));
         }
@@ -128,7 +134,7 @@ impl World {
             other.spec.machine_ref == operation.spec.machine_ref
                 && other.phase() == OperationPhase::Running
         });
-        if object.spec.maintenance
+        if object.spec.maintenance && operation.spec.shutdown.is_none()
             || lacks_approval
             || operation.has_expired_permit(at(self.now))
             || is_disruptive && is_busy
@@ -157,7 +163,7 @@ impl World {
         }
         if !is_reachable
             || operation.has_expired_permit(at(self.now))
-            || object.is_some_and(|it| it.spec.maintenance)
+            || object.is_some_and(|it| it.spec.maintenance && operation.spec.shutdown.is_none())
         {
             let limit = if type_.is_disruptive() {
                 TIMEOUT
@@ -170,6 +176,12 @@ impl World {
         let fails = std::mem::take(&mut self.fails_next_operation);
         let succeeds = match type_ {
             OperationType::DefragmentEtcd => !fails,
+            OperationType::ShutDown => {
+                !fails && self.shut_down(machine, operation.spec.shutdown.as_ref().unwrap())
+            }
+            OperationType::Maintenance => {
+                self.begin_maintenance(operation, machine).map(|()| true)?
+            }
             OperationType::PowerOn | OperationType::PowerOff | OperationType::PowerCycle => {
                 unreachable!("they need no host")
             }
@@ -195,28 +207,11 @@ impl World {
         }))
     }
 
-    fn switch(
-        &mut self,
-        operation: &MachineOperation,
-        machine: &MachineName,
-    ) -> Result<Option<OperationPhase>, String> {
-        match operation.spec.type_ {
-            OperationType::PowerOn => self.hosts.get_mut(machine).unwrap().power(true, self.now),
-            _ if !operation.is_approved() => return Ok(None),
-            _ if operation.has_expired_permit(at(self.now)) => {
-                return Ok(Some(OperationPhase::Failed));
-            }
-            _ => self.restart(operation, machine)?,
-        }
-        self.read_power();
-        Ok(Some(OperationPhase::Succeeded))
-    }
-
     fn has_elapsed(&self, since: Option<&Time>, seconds: i64) -> bool {
         since.is_some_and(|since| self.now - since.0.as_second() >= seconds)
     }
 
-    fn restart(
+    pub(super) fn restart(
         &mut self,
         operation: &MachineOperation,
         machine: &MachineName,
@@ -226,8 +221,8 @@ impl World {
             let host = world.hosts.get_mut(machine).unwrap();
             host.cause = cause;
             match operation.spec.type_ {
-                OperationType::Reboot | OperationType::PowerCycle => host.boot(now),
-                OperationType::PowerOff => host.has_power = false,
+                OperationType::Reboot => host.boot(now),
+                OperationType::PowerOff | OperationType::PowerCycle => host.has_power = false,
                 _ => host.restart(now),
             }
         };
@@ -242,6 +237,7 @@ impl World {
         self.add_to_timeline(&format!("{machine}: {:?}", operation.spec.type_));
         // A user's own reboot asks for no drain, and a restart of Kubernetes stops no Pod.
         if operation.spec.type_.is_power()
+            || operation.spec.drain
             || operation.spec.type_ == OperationType::Reboot && !operation.labels().is_empty()
         {
             invariants::pods::of_disruption(machine, &decision, false)?;

@@ -141,6 +141,11 @@ fn notice(subject: &Subject<'_>, group: Group<'_, Fault<'_>>) -> Notice {
             Fault::Off => format!("Switch it on with {}.", power("on")),
             Fault::Unreachable("Unreachable" | "TimedOut") => {
                 match machine.map(nico_api::Machine::power_state) {
+                    Some(PowerState::PoweredOn)
+                        if machine.is_some_and(|it| it.power_doubt().is_some()) =>
+                    {
+                        CHECK_HOST.to_owned()
+                    }
                     Some(PowerState::PoweredOn) => format!(
                         "The host has power. Check its network, or run {}.",
                         power("cycle")

@@ -51,7 +51,10 @@ impl Harm {
 
 pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
     // Each of these is the cause of every other symptom.
-    if let Some(notice) = protection::other_server(subject).or_else(|| etcd::restore(subject)) {
+    if let Some(notice) = protection::other_server(subject)
+        .or_else(|| etcd::restore(subject))
+        .or_else(|| requests::stop(subject))
+    {
         return vec![notice];
     }
     let mut of_machines = [failures::notices(subject), hosts::notices(subject)].concat();
@@ -63,6 +66,7 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
     notices.extend(protection::notices(subject));
     notices.extend(requests::notices(subject));
     notices.extend(restarts::notices(subject));
+    notices.extend(super::power::notices(subject));
     notices.extend(super::remediation::notices(subject));
     notices.extend(waits::notices(subject));
     notices.sort_by_key(|it| (Harm::of(it), Reverse(it.level)));

@@ -27,7 +27,10 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
                 "Repair the node, or switch it off and run {}.",
                 subject.command("machines power confirm-off", name)
             ),
-            None => "Remove that cause, or repair the node yourself.".to_owned(),
+            None => machines
+                .iter()
+                .find_map(|it| super::power::advice(subject, it))
+                .unwrap_or("Remove that cause, or repair the node yourself.".to_owned()),
         };
         notices.push(Notice {
             level: Level::Warning,

@@ -1,4 +1,4 @@
-//! The notices about what users have asked for: a push that was not applied, a removal, a rollback and a pause.
+//! The notices about what users have asked for: a push that was not applied, a removal, a rollback, a pause and a stop.
 
 use kube::ResourceExt;
 use nico_api::explanation::{Level, Notice};
@@ -42,6 +42,24 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
         renaming(subject).or_else(|| removal(subject, sync?)),
     ];
     of_sync.into_iter().chain([pin, pause]).flatten().collect()
+}
+
+pub(super) fn stop(subject: &Subject<'_>) -> Option<Notice> {
+    let (reason, start) = (
+        &subject.stop()?.reason,
+        subject.command("start", &subject.report.name),
+    );
+    Some(Notice {
+        reason: reason.clone(),
+        what: format!("the cluster is {}", reason.to_lowercase()),
+        machines: subject.report.members().map(|it| it.name.clone()).collect(),
+        next_step: match ClusterReason::parse(reason)? {
+            ClusterReason::Stopping => "Wait until its hosts are off.".to_owned(),
+            ClusterReason::Stopped => format!("Run {start}, or switch its hosts on."),
+            _ => "Switch on any host that is still off.".to_owned(),
+        },
+        ..Notice::default()
+    })
 }
 
 /// The latest commit does not reach the cluster, because its Git sync has failed.

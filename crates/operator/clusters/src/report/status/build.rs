@@ -125,11 +125,11 @@ fn is_rolling_out(status: &KubernetesClusterStatus) -> bool {
 
 /// Returns the conditions that differ from those of a healthy, idle cluster. Omits conditions that
 /// repeat another one's message, and those that only wait for the control plane, which
-/// `ControlPlaneReady` already explains. For a cluster that is being deleted, only `Ready` is kept.
+/// `ControlPlaneReady` already explains. For a cluster that is stopped or being deleted, only `Ready` is kept.
 fn concerns(status: &KubernetesClusterStatus) -> Vec<Concern> {
     let control_plane = condition::find(&status.conditions, kind::CONTROL_PLANE_READY);
     let control_plane_is_ready = control_plane.is_some_and(|plane| plane.status == "True");
-    let is_deleted = status.phase == Some(Phase::Deleting);
+    let has_one_cause = matches!(status.phase, Some(Phase::Deleting | Phase::Stopped));
     let waits_for_control_plane = |condition: &Condition| {
         !control_plane_is_ready
             && condition.type_ != kind::CONTROL_PLANE_READY
@@ -147,7 +147,7 @@ fn concerns(status: &KubernetesClusterStatus) -> Vec<Concern> {
         .conditions
         .iter()
         .filter(|condition| !is_healthy(condition) && !waits_for_control_plane(condition))
-        .filter(|condition| !is_deleted || condition.type_ == kind::READY);
+        .filter(|condition| !has_one_cause || condition.type_ == kind::READY);
     // `Ready` repeats the message of the first failing condition, so it is considered last.
     let (ready, others): (Vec<_>, Vec<_>) =
         unhealthy.partition(|condition| condition.type_ == kind::READY);

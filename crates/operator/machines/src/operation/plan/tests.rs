@@ -47,6 +47,7 @@ impl Case {
             },
             host: Ok(Host {
                 has_fallen_back: false,
+                is_own: false,
                 boot_id: "first".to_owned(),
                 is_activating: false,
             }),
@@ -125,7 +126,7 @@ impl Case {
     fn step(&self, now: Timestamp) -> Step {
         match plan(&self.observed, now) {
             Plan::Step(step) => step,
-            Plan::ReadPower(_) => unreachable!("`power` has its own tests"),
+            Plan::ReadPower(_) | Plan::Switch(..) => unreachable!("`power` has its own tests"),
             Plan::InspectHost(machine) => {
                 let host = self.host.as_ref().map_err(|cause| *cause);
                 plan_for_host(&self.observed.operation, machine, host, now)

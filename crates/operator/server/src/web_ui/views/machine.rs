@@ -193,6 +193,8 @@ impl Reports<'_> {
         let body = html! {
             div.pad {
                 @if let Some(message) = &power.message { p { (Text(message)) } }
+                @else if power.own_host { p { "NICO runs on this host, and never cuts its power." } }
+                @else if !power.trust.is_proven() { p { "NICO does not use this device by itself until the host has followed a power cycle." } }
                 (self.form(entry, &buttons))
             }
         };

@@ -27,6 +27,23 @@ const LOGIN: &[Reason] = &[
     Reason::AuthenticationFailed,
 ];
 
+/// Whether a user has stopped the machine's cluster.
+fn is_stopped(context: &Context<'_>, namespace: &str, name: &str) -> bool {
+    use nico_api::reason::ClusterReason::{self, Starting, Stopped, Stopping};
+    let clusters = context
+        .world
+        .server
+        .clusters
+        .iter()
+        .filter(|it| it.namespace == namespace);
+    clusters.flat_map(|it| &it.notices).any(|it| {
+        matches!(
+            ClusterReason::parse(&it.reason),
+            Some(Stopping | Stopped | Starting)
+        ) && it.machines.iter().any(|it| it == name)
+    })
+}
+
 fn detect(context: &Context<'_>, found: &mut Found) {
     let machines = context.world.machines.iter();
     for machine in machines.filter(|one| !one.is_in_maintenance() && one.is_observed()) {
@@ -38,6 +55,9 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             continue;
         };
         let (namespace, name) = machine.metadata.place();
+        if is_stopped(context, namespace, name) {
+            continue;
+        }
         let is_changed = is_changed(context, namespace, name);
         if ready.is_none() && is_changed {
             // It restarts: the rollout is told, and nothing is wrong yet.

@@ -64,6 +64,39 @@ pub(crate) fn convert(
     actions
 }
 
+/// Starts the timeout, the health check and the soak of a machine's update anew, if it has one.
+pub(crate) fn restart_checks(
+    inventory: &Inventory<'_>,
+    machine: &MachineName,
+    now: Timestamp,
+) -> Option<Action> {
+    let step = &Move::RecordHealth(HealthCheck::default());
+    let conversion = Conversion {
+        inventory,
+        machine,
+        view: inventory.get(machine),
+        desired: None,
+        step,
+        now,
+    };
+    let mut record = conversion
+        .record()
+        .ok()
+        .filter(|it| it.changing_since.is_some())?;
+    record.changing_since = Some(now);
+    let check = &mut record.health_check;
+    if !check.has_passed() {
+        (check.phase, check.boot_id, check.runs) = Default::default();
+    }
+    if let Some(gates) = check.gates.as_mut().filter(|it| it.failure.is_none()) {
+        (gates.began, gates.open_since, gates.closed) = Default::default();
+    }
+    conversion
+        .write(conversion.current().ok()?, record)
+        .ok()
+        .map(Action::RecordHealth)
+}
+
 fn change_of(step: &Move) -> Change {
     match step {
         Move::Create(_) | Move::StageJoin | Move::Join(_) | Move::ReplaceFirstRevision(_) => {

@@ -127,7 +127,10 @@ pub(super) fn remaining(input: &RolloutInput<'_>, machine: &MachineState) -> Opt
     Some(remaining)
 }
 
-fn left_pods(input: &RolloutInput<'_>, machine: &MachineState) -> Option<Vec<DrainedPod>> {
+pub(super) fn left_pods(
+    input: &RolloutInput<'_>,
+    machine: &MachineState,
+) -> Option<Vec<DrainedPod>> {
     let view = input.workload.view()?;
     let mut pods = view
         .draining

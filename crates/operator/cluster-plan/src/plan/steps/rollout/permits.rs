@@ -88,6 +88,7 @@ pub(super) fn approve(planner: &mut Planner<'_>) {
     let is_due = |it: &&Operation| {
         it.awaits_approval(input.now)
             && !it.type_.is_power()
+            && (it.drain.is_none() || it.is_approved())
             && !it.is_repair
             && (it.is_approved() || it.restart.is_none())
     };

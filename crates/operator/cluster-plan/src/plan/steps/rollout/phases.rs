@@ -1,22 +1,24 @@
-//! The phases that updates, restarts, reboots and removals share: permit, drain, act, verify, then finish or undo.
+//! The phases that updates, restarts, reboots, remediations and removals share: permit, drain, act, verify, then finish or undo.
 //!
 //! Each phase is one function, with an arm for each kind of change. A kind's own module decides which phase it is in.
 
 use nico_api::kubernetes_cluster::Change;
 use nico_api::node_change::{DrainKind, Phase};
+use nico_api::remediation::Step;
 
-use super::{Move, Planner, departure, drain, health, restarts, update};
+use super::{Move, Planner, cuts, departure, drain, health, remediation, restarts, update};
 use crate::action::{Action, NodeEdit};
 use crate::plan::desired::restart::Need;
 use crate::plan::known::certificates::Urgency;
 use crate::plan::known::disruptive_operation::Operation;
+use crate::plan::known::power::Maintenance;
 use crate::plan::known::readiness::MachineState;
 use crate::plan::permitted::cluster::RolloutNode;
 
 use crate::plan::permitted::blocker::{Blocker, unreadable};
 use crate::plan::permitted::disruption::{Disruption, Permit};
 use crate::plan::permitted::gates;
-use Task::{Removal, Restart, Running, Taint, Update};
+use Task::{Remediate, Removal, Restart, Running, Taint, Update};
 
 /// A change of one node.
 #[derive(Clone, Copy, Debug)]
@@ -28,6 +30,7 @@ pub(super) enum Task<'a> {
     Running(&'a MachineState, &'a Operation),
     Removal(&'a MachineState),
     Taint(&'a MachineState, &'a NodeEdit),
+    Remediate(&'a MachineState, Step),
 }
 
 impl<'a> Task<'a> {
@@ -37,6 +40,7 @@ impl<'a> Task<'a> {
             Restart(machine, _) => (machine, Change::Reboot),
             Running(machine, operation) => (machine, operation.change()),
             Taint(machine, _) => (machine, Change::Taint),
+            Remediate(machine, _) => (machine, Change::Remediate),
             Removal(machine) => (machine, Change::Remove),
         }
     }
@@ -44,8 +48,8 @@ impl<'a> Task<'a> {
 
 /// Plans the next step of a change that is in `phase`.
 pub(super) fn advance(planner: &mut Planner<'_>, task: Task<'_>, phase: Phase) {
-    // A removal needs no record, and is the way out for a machine whose record is lost.
-    if !matches!(task, Removal(_)) && unreadable(task.subject().0).is_some() {
+    // A removal needs no record, and is the way out for a machine whose record is lost. A remediation has its own.
+    if !matches!(task, Removal(_) | Remediate(..)) && unreadable(task.subject().0).is_some() {
         return;
     }
     match phase {
@@ -70,6 +74,7 @@ fn permit(planner: &mut Planner<'_>, task: Task<'_>) -> Option<Permit> {
         Restart(..) => Disruption::ResumeRestart(machine),
         Running(_, operation) => Disruption::Operation(machine, operation),
         Taint(..) => Disruption::Taint(machine),
+        Remediate(..) => Disruption::Remediate(machine),
         Removal(_) => Disruption::Remove(machine),
     };
     planner.permit(machine, change, what)
@@ -80,7 +85,7 @@ fn reserve(planner: &mut Planner<'_>, task: Task<'_>) {
     let (machine, change) = task.subject();
     planner.cluster.start(machine, change);
     if matches!(task, Restart(..) | Taint(..))
-        || matches!(task, Running(_, it) if it.type_.is_power())
+        || matches!(task, Running(_, it) if it.drain.is_some())
     {
         planner.cluster.set_restarting(machine);
     }
@@ -97,7 +102,8 @@ pub(super) fn begin(planner: &mut Planner<'_>, task: Task<'_>, permit: Permit) {
             (need.urgency < Urgency::Urgent || need.reboots).then_some(DrainKind::Restart(&need.id))
         }
         Taint(..) => Some(DrainKind::Taint),
-        Running(_, operation) => operation.type_.is_power().then_some(DrainKind::Power),
+        Running(_, operation) => operation.drain.filter(|_| !operation.is_approved()),
+        Remediate(..) => Some(DrainKind::Power),
     };
     match kind.and_then(|it| drain::begin(input, machine, it)) {
         Some(cordon) => planner.push(machine, cordon),
@@ -134,6 +140,7 @@ fn act(planner: &mut Planner<'_>, task: Task<'_>, permit: Permit) {
         Restart(_, need) => restarts::request(input, machine, need, permit),
         Running(_, operation) => Move::Approve(operation.clone().into(), permit),
         Taint(_, edit) => Move::Taint(edit.clone(), permit),
+        Remediate(_, step) => return remediation::act(planner, machine, step, permit),
         Removal(_) => return departure::remove(planner, machine, permit),
     };
     planner.push(machine, step);
@@ -145,6 +152,7 @@ fn await_host(planner: &mut Planner<'_>, task: Task<'_>) {
     let blocker = match task {
         Update(_) | Restart(..) | Taint(..) => health::blocker(planner.cluster.input, machine),
         Running(_, it) => Blocker::Activating(format!("MachineOperation {} is running", it.name)),
+        Remediate(..) => return planner.block(machine, change, cuts::error(machine)),
         Removal(_) => Blocker::Activating("its configuration is being removed".to_owned()),
     };
     planner.block(machine, change, [blocker]);
@@ -156,6 +164,7 @@ fn verify(planner: &mut Planner<'_>, task: Task<'_>) {
     let check = match task {
         Update(_) | Restart(..) | Taint(..) => &machine.record.health_check,
         Running(_, operation) => &operation.record.health_check,
+        Remediate(..) => return cuts::watch(planner, machine),
         Removal(_) if input.is_reachable() => {
             return planner.block(machine, change, [Blocker::EtcdMemberRemains]);
         }
@@ -173,6 +182,7 @@ fn finish(planner: &mut Planner<'_>, task: Task<'_>) {
         Update(machine) => update::finish(planner, machine),
         // The operation stays, as the record of the outcome.
         Restart(..) | Running(..) | Taint(..) => {}
+        Remediate(machine, _) => cuts::switch_on(planner, machine),
         Removal(machine) => departure::release(planner, machine),
     }
 }
@@ -180,6 +190,7 @@ fn finish(planner: &mut Planner<'_>, task: Task<'_>) {
 fn undo(planner: &mut Planner<'_>, task: Task<'_>) {
     match task {
         Update(machine) => update::undo(planner, machine),
+        Remediate(machine, _) => cuts::switch_on(planner, machine),
         Running(machine, operation) => {
             let Operation { name, uid, .. } = operation.clone();
             let deletion = Action::DeleteOperation {
@@ -201,6 +212,7 @@ pub(super) fn uncordon(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
         && let Some(drain) = &observed_node.drain
         && (!node.is_restarting || machine.operations.iter().any(Operation::awaits_gates))
         && machine.facts.is_serving()
+        && machine.host.power.maintenance != Some(Maintenance::Drained)
         && (drain.kind() != DrainKind::Rollback || machine.host.trial.is_none())
         && unreadable(machine).is_none()
         && planner.cluster.input.is_reachable()

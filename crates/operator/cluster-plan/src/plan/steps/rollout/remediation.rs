@@ -1,27 +1,26 @@
 //! Repairs a node that stays unhealthy, in [`Step`]s.
 //!
 //! A step creates its operation and then updates the record. The operation is named after the record as it was before, so a
-//! restart in between repeats nothing.
+//! restart in between repeats nothing. A cut is recorded first, so that none goes unwatched.
 
 use std::time::Duration;
 
-use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use k8s_openapi::jiff::SignedDuration;
 use nico_api::duration::has_elapsed;
 use nico_api::kubernetes_cluster::{Change, FailurePolicy};
+use nico_api::machine::PowerState;
 use nico_api::machine_operation::OperationType;
 use nico_api::node_change::Phase;
 use nico_api::remediation::{Record, Remediation, Step};
 
+use super::cuts::{self, Cut};
 use super::phases::{self, Task};
 use super::{Blocker, Move, Planner, Repair, RolloutInput, Stage};
 use crate::plan::desired::selection::Spare;
 use crate::plan::known::readiness::MachineState;
 use crate::plan::permitted::blocker::Stop;
 use crate::plan::permitted::cluster::RolloutNode;
-use crate::plan::permitted::disruption::Disruption;
-
-/// The time without power, in which Kubernetes deletes the Pods. It looks for them every 20 s.
-const OFF_TIME: Duration = Duration::from_secs(30);
+use crate::plan::permitted::disruption::{self, Disruption, Permit};
 
 /// A failure this long after the last step is a new one.
 const MEMORY: Duration = Duration::from_hours(1);
@@ -31,12 +30,11 @@ const POLL: SignedDuration = SignedDuration::from_secs(30);
 
 pub(super) fn plan(planner: &mut Planner<'_>, has_failed_rollout: bool) {
     let input = planner.cluster.input;
-    let Some(settings) = input.remediation else {
-        return;
-    };
+    let mut due = vec![];
     for node in planner.cluster.nodes.clone() {
         let (machine, record) = (node.machine, &node.machine.host.power.remediation);
-        let is_unhealthy = machine.facts.is_down() && is_eligible(input, &node);
+        let is_unhealthy =
+            input.remediation.is_some() && machine.facts.is_down() && is_eligible(input, &node);
         let has_expired = machine
             .operations
             .iter()
@@ -44,38 +42,31 @@ pub(super) fn plan(planner: &mut Planner<'_>, has_failed_rollout: bool) {
         if !is_unhealthy || input.paused || has_expired {
             withdraw(planner, machine, false);
         }
-        let operation = machine.operations.iter().rfind(|it| it.is_repair);
-        // A power cycle that has begun is finished, whatever has happened since.
-        if record.step() == Some(Step::PowerOff) && !machine.host.power.is_left_alone {
-            if operation.is_none_or(|it| {
-                it.finished_at
-                    .is_some_and(|it| has_elapsed(it, OFF_TIME, input.now))
-            }) {
-                take(
-                    planner,
-                    machine,
-                    Step::PowerOn,
-                    Some(Repair::PowerOn(machine.machine.clone())),
-                );
+        if cuts::follow(planner, machine)
+            || input.uncertainty().is_some()
+            || machine.facts.is_in_doubt()
+        {
+            continue;
+        }
+        let current = observe(planner, machine, is_unhealthy);
+        match input.remediation.filter(|_| is_unhealthy) {
+            _ if current != *record => planner.push(machine, Move::RecordRemediation(current)),
+            Some(settings) if is_due(input, settings, machine) => due.push((machine, settings)),
+            Some(_) if cuts::state(machine) == Some(Cut::Failed) => {
+                planner.block(machine, Change::Remediate, cuts::error(machine));
             }
-            continue;
+            _ => {}
         }
-        if input.uncertainty().is_some() || machine.facts.is_in_doubt() {
-            continue;
-        }
-        let current = observe(machine, is_unhealthy, input.now);
-        if current != *record {
-            planner.push(machine, Move::RecordRemediation(current));
-            continue;
-        }
-        if is_unhealthy && is_due(input, settings, machine) {
-            match next(input, settings, machine, has_failed_rollout) {
-                Ok(step) if begin(planner, machine, step).is_some() => return,
-                Ok(_) => {}
-                Err(stop) => {
-                    planner.block(machine, Change::Remediate, [Blocker::Remediation(stop)]);
-                }
+    }
+    let moves = planner.moves.len();
+    for (machine, settings) in due {
+        match next(input, settings, machine, has_failed_rollout) {
+            Err(blocker) => planner.block(machine, Change::Remediate, [blocker]),
+            Ok(Step::PowerOff | Step::Fence) if cuts::is_another_watched(input, machine) => {}
+            Ok(step) if planner.moves.len() == moves => {
+                phases::advance(planner, Task::Remediate(machine, step), Phase::Permit);
             }
+            Ok(_) => {}
         }
     }
 }
@@ -97,13 +88,14 @@ fn is_eligible(input: &RolloutInput<'_>, node: &RolloutNode<'_>) -> bool {
         .any(|it| !it.is_repair && it.has_started && it.finished_at.is_none());
     is_free
         && !is_operated
-        && !power.is_left_alone
+        && !power.is_left_alone()
         && !machine.join.is_needed
         && !machine.host.is_emptied
 }
 
 /// The record with the current health of the node.
-fn observe(machine: &MachineState, is_unhealthy: bool, now: Timestamp) -> Record {
+fn observe(planner: &Planner<'_>, machine: &MachineState, is_unhealthy: bool) -> Record {
+    let now = planner.cluster.input.now;
     let mut record = machine.host.power.remediation.clone();
     if record.unhealthy_since.is_none()
         && record
@@ -112,6 +104,23 @@ fn observe(machine: &MachineState, is_unhealthy: bool, now: Timestamp) -> Record
     {
         record = Record::default();
     }
+    if !is_unhealthy {
+        return Record {
+            cluster: record.cluster,
+            last: record.last,
+            repairs: record.repairs,
+            ..Record::default()
+        };
+    }
+    let blockers = disruption::check(&planner.cluster, Disruption::Remediate(machine))
+        .err()
+        .unwrap_or_default();
+    let suspended = blockers.iter().any(|it| {
+        matches!(
+            it,
+            Blocker::Paused | Blocker::Remediation(_) | Blocker::EtcdQuorumAtRisk(_)
+        )
+    });
     let changed = machine
         .observed_node
         .as_ref()
@@ -120,13 +129,30 @@ fn observe(machine: &MachineState, is_unhealthy: bool, now: Timestamp) -> Record
         .unhealthy_since
         .unwrap_or(changed.map_or(now, |it| it.clamp(now - POLL, now)));
     Record {
-        unhealthy_since: is_unhealthy.then_some(since),
+        unhealthy_since: Some(since),
+        resumed_at: if record.suspended && !suspended {
+            Some(now)
+        } else {
+            record.resumed_at
+        },
+        suspended,
         ..record
     }
 }
 
 fn is_due(input: &RolloutInput<'_>, settings: &Remediation, machine: &MachineState) -> bool {
     let (power, record) = (&machine.host.power, &machine.host.power.remediation);
+    // After each of these, the host may be booting.
+    let recovered_at = input.workload.view().and_then(|it| it.recovered_at);
+    let restarted = power.returned_at().max(record.resumed_at).max(recovered_at);
+    if !record.suspended
+        && restarted.is_some_and(|it| !has_elapsed(it, settings.step_timeout.into(), input.now))
+    {
+        return false;
+    }
+    if cuts::state(machine) == Some(Cut::Failed) {
+        return has_elapsed(cuts::last_attempt(machine), cuts::RETRY, input.now);
+    }
     let Some((step, at)) = record.last.filter(|_| record.step().is_some()) else {
         // The Node may have recovered and failed again while no operator ran.
         let changed = machine
@@ -158,18 +184,27 @@ fn next(
     settings: &Remediation,
     machine: &MachineState,
     has_failed_rollout: bool,
-) -> Result<Step, Stop> {
+) -> Result<Step, Blocker> {
     let (power, record) = (&machine.host.power, &machine.host.power.remediation);
     if record.step().is_none() && record.repairs > settings.max_retry {
-        return Err(Stop::RetryLimit(record.repairs));
+        return Err(Blocker::Remediation(Stop::RetryLimit(record.repairs)));
     }
-    let is_ahead = |step| record.step() < Some(step);
+    let is_ahead = |step| {
+        record.step() < Some(step)
+            || record.step() == Some(step) && cuts::state(machine) == Some(Cut::Failed)
+            || step == Step::PowerOff && record.skipped_cut
+    };
     let has_ssh = power.responds && machine.host.is_available;
     let steps = [
         (Step::Restart, has_ssh),
         (Step::Reboot, has_ssh),
-        (Step::PowerOff, power.can_switch_off()),
-        (Step::PowerOn, power.state.is_some() && !has_ssh),
+        (Step::PowerOff, power.can_cut()),
+        (
+            Step::PowerOn,
+            power.state().is_some_and(|it| it != PowerState::PoweredOn)
+                && !has_ssh
+                && record.step() < Some(Step::PowerOff),
+        ),
     ];
     if let Some((step, _)) = steps
         .into_iter()
@@ -177,26 +212,36 @@ fn next(
     {
         return Ok(step);
     }
+    match &power.error {
+        _ if power.is_off(input.now) => {}
+        _ if power.status.iter().any(|it| it.own_host) => {
+            return Err(Blocker::Remediation(Stop::OwnHost));
+        }
+        Some(error) => return Err(Blocker::PowerControl(error.clone())),
+        None if power.can_switch_off() && !power.can_cut() => {
+            return Err(Blocker::Remediation(Stop::Unverified));
+        }
+        None => {}
+    }
     if has_failed_rollout
         || machine.record.changing_since.is_some()
         || machine.runs_commit && input.is_new_revision
     {
-        return Err(Stop::Commit);
+        return Err(Blocker::Remediation(Stop::Commit));
     }
     // The first control plane node is never replaced while its Machine exists.
     let can_leave =
         input.is_complete && input.is_resolved && input.machines[0].machine != machine.machine;
     match input.spares.get(&machine.role).filter(|_| can_leave) {
-        None => Err(Stop::NoSpare),
+        None => Err(Blocker::Remediation(Stop::NoSpare)),
         Some(Spare::Off(_)) => Ok(Step::WakeSpare),
         Some(Spare::Free) if power.is_off(input.now) => Ok(Step::Replace),
-        Some(Spare::Free) if power.can_switch_off() && is_ahead(Step::Fence) => Ok(Step::Fence),
-        Some(Spare::Free) => Err(Stop::NotOff),
+        Some(Spare::Free) if power.can_cut() && is_ahead(Step::Fence) => Ok(Step::Fence),
+        Some(Spare::Free) => Err(Blocker::Remediation(Stop::NotOff)),
     }
 }
 
-fn begin(planner: &mut Planner<'_>, machine: &MachineState, step: Step) -> Option<()> {
-    let permit = planner.permit(machine, Change::Remediate, Disruption::Remediate(machine))?;
+pub(super) fn act(planner: &mut Planner<'_>, machine: &MachineState, step: Step, permit: Permit) {
     let repair = match (step, planner.cluster.input.spares.get(&machine.role)) {
         (Step::Restart, _) => Some(Repair::Disrupt(OperationType::RestartKubernetes, permit)),
         (Step::Reboot, _) => Some(Repair::Disrupt(OperationType::Reboot, permit)),
@@ -208,26 +253,38 @@ fn begin(planner: &mut Planner<'_>, machine: &MachineState, step: Step) -> Optio
     if step >= Step::PowerOff {
         withdraw(planner, machine, true);
     }
-    planner.cluster.start(machine, Change::Reboot);
     take(planner, machine, step, repair);
-    Some(())
 }
 
-fn take(planner: &mut Planner<'_>, machine: &MachineState, step: Step, repair: Option<Repair>) {
-    let (mut record, now) = (
-        machine.host.power.remediation.clone(),
-        planner.cluster.input.now,
-    );
-    let occasion = record
-        .unhealthy_since
-        .max(record.last.map(|it| it.1))
-        .unwrap_or(now);
-    if let Some(repair) = repair {
-        planner.push(machine, Move::Repair(repair, occasion));
+/// Requests the operation of a step, and records the step.
+pub(super) fn take(
+    planner: &mut Planner<'_>,
+    machine: &MachineState,
+    step: Step,
+    repair: Option<Repair>,
+) {
+    let before = &machine.host.power.remediation;
+    let (mut record, is_cut) = (before.clone(), matches!(step, Step::PowerOff | Step::Fence));
+    record.repairs += i32::from(before.step().is_none());
+    record.skipped_cut = !is_cut
+        && (before.skipped_cut || step == Step::PowerOn && before.step() < Some(Step::PowerOff));
+    if is_cut {
+        record.down_before = cuts::down_or_changing(planner, machine);
     }
-    record.repairs += i32::from(record.step().is_none());
-    record.last = Some((step, now));
-    planner.push(machine, Move::RecordRemediation(record));
+    // A repeated cut is no news.
+    if !is_cut || before.step() != Some(step) {
+        record.last = Some((step, planner.cluster.input.now));
+    }
+    let mut moves = [
+        repair.map(|it| Move::Repair(it, cuts::last_attempt(machine))),
+        (record != *before).then_some(Move::RecordRemediation(record)),
+    ];
+    if is_cut {
+        moves.reverse();
+    }
+    for step in moves.into_iter().flatten() {
+        planner.push(machine, step);
+    }
 }
 
 /// Deletes the steps that have not started, or with `is_superseded` those that hang.

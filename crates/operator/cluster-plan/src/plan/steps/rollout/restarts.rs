@@ -63,6 +63,7 @@ pub(super) fn plan(planner: &mut Planner<'_>, has_failed_rollout: bool) -> Vec<O
         machine.drain().is_some()
             && machine.facts.is_serving()
             && !is_ours
+            && machine.host.power.maintenance.is_none()
             && !it.is_restarting
             && !it.stage.is_in_progress()
     };
@@ -97,7 +98,7 @@ fn follow_operation(planner: &mut Planner<'_>, machine: &MachineState) -> bool {
         {
             continue;
         }
-        has_own |= is_own || operation.type_.is_power() && operation.is_approved();
+        has_own |= is_own || operation.drain.is_some() && operation.is_approved();
         let phase = match operation
             .record
             .phase(None, operation.finished_at.is_some())

@@ -341,6 +341,7 @@ impl Case {
             edit(machine);
         }
         run(&RolloutInput {
+            replaced: &[],
             awaited_backup: self.awaited_backup,
             machines: &members,
             excluded: &excluded,

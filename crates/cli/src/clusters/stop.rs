@@ -1,0 +1,322 @@
+//! `nico stop` and `nico start`.
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use clap::Args;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
+use kube::api::PostParams;
+use nico_api::kubernetes_cluster::conditions::READY;
+use nico_api::kubernetes_cluster::{Phase, Stop};
+use nico_api::machine_operation::{OperationPhase, OperationType};
+use nico_api::reason::ClusterReason;
+use nico_api::{
+    KubernetesCluster, Machine, MachineOperation, MachineOperationSpec, condition, labels,
+};
+use nico_clusters::report::text::sentence;
+use nico_enrolment::edits;
+use nico_terminal::text::printable;
+use serde_json::json;
+
+use super::announce;
+use crate::connection::{Connection, Management, cluster_name};
+use crate::duration::duration;
+use crate::output::Screen;
+
+/// A minute more than the operator waits for the hosts.
+const START_TIMEOUT: Duration = Duration::from_mins(11);
+
+/// The exit code if a backup or a host is missing.
+const INCOMPLETE: u8 = 3;
+
+/// Shut down all hosts of a cluster.
+///
+/// Backs up etcd, ends the Pods without moving them, and powers the hosts off over SSH: the workers first, and NICO's own host
+/// last. A stopped cluster gets no rollout, no remediation and no alerts. The stop continues if you interrupt the command.
+///
+/// Exit codes: 0 stopped, 3 stopped without the backup or without some hosts, 1 failed.
+#[derive(Args)]
+pub(crate) struct StopArguments {
+    /// Name of the cluster.
+    #[arg(value_name = "CLUSTER", value_parser = cluster_name)]
+    cluster: String,
+    /// Time by which the hosts should be off, from 1m to 24h. The backup and the grace periods are cut short to meet it.
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = duration)]
+    deadline: Duration,
+    /// Skip the confirmation prompt.
+    #[arg(long, short)]
+    yes: bool,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+/// Start a cluster that was stopped.
+///
+/// Switches on the machines that have power control, names the others, and waits for their Nodes. A cluster whose hosts you
+/// switch on by hand returns without this command.
+///
+/// Exit codes: 0 started, 3 some hosts have not returned within ten minutes, 1 failed.
+#[derive(Args)]
+pub(crate) struct StartArguments {
+    /// Name of the cluster.
+    #[arg(value_name = "CLUSTER", value_parser = cluster_name)]
+    cluster: String,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+pub(crate) async fn stop(arguments: StopArguments) -> anyhow::Result<ExitCode> {
+    let StopArguments {
+        cluster: name,
+        deadline,
+        yes,
+        connection,
+    } = &arguments;
+    ensure!(
+        (60..=86_400).contains(&deadline.as_secs()),
+        "--deadline must be between 1m and 24h"
+    );
+    let management = connection.open_for_changes().await?;
+    let cluster = management.cluster(name).await?;
+    let status = cluster.status.clone().unwrap_or_default();
+    ensure!(
+        cluster.metadata.deletion_timestamp.is_none() && status.restore.is_none(),
+        "cannot stop {name}: it is being deleted or restored"
+    );
+    ensure!(
+        !status.applied_machines.is_empty(),
+        "cannot stop {name}: it has no nodes yet"
+    );
+    let request = match cluster.stop() {
+        Some(running) if running.stopped_at.is_none() && running.deadline > Timestamp::now() => {
+            Screen::remark(&format!(
+                "{name} is already stopping, with the deadline {:.0}",
+                running.deadline
+            ));
+            running
+        }
+        earlier => {
+            announce(
+                &[format!(
+                    "All hosts of cluster {name} at {} will be shut down.",
+                    management.url
+                )],
+                "Stop the cluster?",
+                *yes,
+            )?;
+            let request = Stop {
+                uid: cluster.uid().unwrap_or_default(),
+                requested_at: Timestamp::now(),
+                deadline: Timestamp::now() + *deadline,
+                hosts: earlier.map(|it| it.hosts).unwrap_or_default(),
+                ..Stop::default()
+            };
+            store(
+                &management,
+                name,
+                &request,
+                "StopRequested",
+                "requested a stop of the cluster",
+            )
+            .await?;
+            request
+        }
+    };
+    let stop = await_stop(&management, name, &request).await?;
+    for problem in &stop.problems {
+        Screen::remark(&printable(problem));
+    }
+    ensure!(
+        !stop.hosts.is_empty(),
+        "cannot stop {name}: no host was shut down"
+    );
+    Screen::new().say(&format!(
+        "{name} is stopped. Run {}, or switch its hosts on.",
+        cluster.command("start")
+    ))?;
+    Ok(if stop.problems.is_empty() {
+        ExitCode::SUCCESS
+    } else {
+        INCOMPLETE.into()
+    })
+}
+
+pub(crate) async fn start(arguments: StartArguments) -> anyhow::Result<ExitCode> {
+    let (management, name, screen) = (
+        arguments.connection.open_for_changes().await?,
+        &arguments.cluster,
+        Screen::new(),
+    );
+    let Some(request) = management.cluster(name).await?.stop() else {
+        screen.say(&format!("{name} is not stopped"))?;
+        return Ok(ExitCode::SUCCESS);
+    };
+    let stop = Stop {
+        started_at: Some(Timestamp::now()),
+        ..await_stop(&management, name, &request).await?
+    };
+    store(
+        &management,
+        name,
+        &stop,
+        "StartRequested",
+        "requested a start of the cluster",
+    )
+    .await?;
+    let mut operations = switch_on(&management, &stop).await?;
+    let is_back = |cluster: &KubernetesCluster| {
+        let planes = cluster
+            .status
+            .iter()
+            .flat_map(|it| it.control_plane.iter().chain(&it.data_plane));
+        planes
+            .flat_map(|it| &it.ready_machines)
+            .filter(|it| stop.hosts.contains_key(*it))
+            .count()
+            == stop.hosts.len()
+    };
+    let cluster = follow(
+        &management,
+        name,
+        Timestamp::now() + START_TIMEOUT,
+        async |cluster| {
+            report_failures(&management, &mut operations).await?;
+            Ok(cluster.stop().is_none() || is_back(cluster))
+        },
+    )
+    .await?;
+    if !is_back(&cluster) {
+        Screen::remark(&format!(
+            "Not all hosts of {name} have returned; see {}.",
+            cluster.command("status")
+        ));
+        return Ok(INCOMPLETE.into());
+    }
+    screen.say(&format!("{name} has started."))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Requests power for the hosts that were shut down, and returns the names of the operations.
+async fn switch_on(management: &Management, stop: &Stop) -> anyhow::Result<Vec<String>> {
+    let (mut operations, mut manual) = (vec![], vec![]);
+    for name in stop.hosts.keys() {
+        let machine = management.api::<Machine>().get_opt(name).await?;
+        // Someone may be working on a machine in maintenance.
+        if machine.is_none_or(|it| it.spec.power.is_none() || it.is_in_maintenance()) {
+            manual.push(name.as_str());
+            continue;
+        }
+        let spec = MachineOperationSpec {
+            halted_at: stop.stopped_at.map(|it| Time(it.min(stop.deadline))),
+            ..MachineOperationSpec::new(name, OperationType::PowerOn)
+        };
+        let mut operation = MachineOperation {
+            spec,
+            ..MachineOperation::default()
+        };
+        operation.metadata.generate_name = Some(format!("power-{name}-"));
+        operations.push(
+            management
+                .api()
+                .create(&PostParams::default(), &operation)
+                .await?
+                .name_any(),
+        );
+    }
+    if !manual.is_empty() {
+        Screen::new().say(&format!(
+            "Switch on by hand, in any order: {}",
+            manual.join(", ")
+        ))?;
+    }
+    Ok(operations)
+}
+
+/// Forgets the operations that have ended.
+async fn report_failures(
+    management: &Management,
+    operations: &mut Vec<String>,
+) -> anyhow::Result<()> {
+    for name in std::mem::take(operations) {
+        match management.api::<MachineOperation>().get_opt(&name).await? {
+            Some(it) if it.phase() == OperationPhase::Failed => {
+                let cause = it.status.and_then(|it| it.message).unwrap_or_default();
+                Screen::remark(&format!(
+                    "Switch on {} by hand: {}",
+                    it.spec.machine_ref.name,
+                    printable(&cause)
+                ));
+            }
+            Some(it) if !it.is_finished() => operations.push(name),
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+async fn store(
+    management: &Management,
+    name: &str,
+    stop: &Stop,
+    reason: &'static str,
+    note: &str,
+) -> anyhow::Result<()> {
+    let cluster: KubernetesCluster = edits::annotate(
+        &management.api(),
+        name,
+        labels::STOP,
+        &json!(stop).to_string(),
+    )
+    .await?;
+    management.record(&cluster, reason, note.to_owned()).await;
+    Ok(())
+}
+
+async fn await_stop(management: &Management, name: &str, request: &Stop) -> anyhow::Result<Stop> {
+    let limit = request.deadline.max(Timestamp::now()) + Duration::from_secs(15);
+    let cluster = follow(management, name, limit, async |it| {
+        Ok(it.stop().is_none_or(|it| it.stopped_at.is_some()))
+    })
+    .await?;
+    cluster.stop().with_context(|| {
+        format!(
+            "the stop of {name} has ended early; see {}",
+            cluster.command("status")
+        )
+    })
+}
+
+/// Prints the progress until the cluster is in a state.
+async fn follow(
+    management: &Management,
+    name: &str,
+    limit: Timestamp,
+    mut is_done: impl AsyncFnMut(&KubernetesCluster) -> anyhow::Result<bool>,
+) -> anyhow::Result<KubernetesCluster> {
+    let mut shown = String::new();
+    loop {
+        let cluster = management.cluster(name).await?;
+        if is_done(&cluster).await? {
+            return Ok(cluster);
+        }
+        ensure!(
+            Timestamp::now() < limit,
+            "the operator has not acted on {name} in time; see {}",
+            cluster.command("status")
+        );
+        let status = cluster
+            .status
+            .filter(|it| it.phase == Some(Phase::Stopped))
+            .unwrap_or_default();
+        if let Some(ready) = condition::find(&status.conditions, READY)
+            .filter(|it| it.message != shown && it.reason != ClusterReason::Stopped.as_str())
+        {
+            shown.clone_from(&ready.message);
+            Screen::remark(&sentence(&printable(&shown)));
+        }
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+}
