@@ -132,7 +132,7 @@ pub struct BackupPolicy {
     #[serde(deserialize_with = "crate::duration::deserialize")]
     #[schemars(schema_with = "crate::schema::duration")]
     pub interval: Duration,
-    /// Number of successful backups to keep for each trigger: schedule, upgrade, removal, restore, deletion and manual.
+    /// Number of successful backups to keep for each trigger: schedule, upgrade, removal, restore, stop, deletion and manual.
     /// Those of an earlier cluster with the same name are counted separately.
     #[serde(default = "default_keep")]
     #[schemars(range(min = 1, max = 1000))]

@@ -82,7 +82,7 @@ pub fn progress(operation: &MachineOperation, machine: &Machine, now: Timestamp)
         (.., Some(error)) if has_elapsed(switch.since, RETRIES, now) => {
             report(Failed, &format!("{error}; NICO keeps trying"))
         }
-        (.., Some(error)) => report(Running, error),
+        (stage, _, Some(error)) if stage != Stage::ShutDown => report(Running, error),
         (Stage::Check, ..) => report(Running, CHECKING),
         (Stage::ShutDown | Stage::Halting, ..) => report(
             Running,

@@ -211,7 +211,7 @@ fn state(
     let of = |state: &str, tone, reason: &str| (state.to_owned(), tone, vec![reason.to_owned()]);
     let conditions = machine.status.as_ref().map_or(&[][..], |it| &it.conditions);
     if member.is_some_and(|it| it.state == super::machine_state::MachineState::Stopped) {
-        return of("Stopped", Tone::Plain, "its cluster is stopped");
+        return ("Stopped".to_owned(), Tone::Plain, vec![]);
     }
     if machine.power_state() == PowerState::PoweredOff {
         let tone = if member.is_some() {

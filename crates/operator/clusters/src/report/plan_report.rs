@@ -105,6 +105,8 @@ pub enum PlanState {
     Refused,
     /// The cluster is being deleted.
     Deleting,
+    /// A user has stopped the cluster, and it has not returned.
+    Stopped,
 }
 
 impl PlanReport {
@@ -149,6 +151,7 @@ impl PlanState {
             Self::Paused => "the rollout is paused",
             Self::Failed => "the rollout stopped because a machine failed",
             Self::Refused => "the Kubernetes version change is refused",
+            Self::Stopped => "nothing is rolled out or repaired until the cluster has started",
             Self::Deleting => "the cluster is being deleted",
         }
     }
@@ -161,6 +164,7 @@ impl PlanState {
             | Self::Changing
             | Self::Leaving
             | Self::Deleting
+            | Self::Stopped
             | Self::Paused
             | Self::AwaitingApproval
             | Self::OutsideWindow => Tone::Busy,

@@ -4,11 +4,15 @@
 # The bridges of Flannel and kube-router, which take their address from the Node's podCIDR once.
 pod_bridges='cni0 kube-bridge'
 
-# Prints the first process of each container. Docker's shims have another namespace.
+# Prints the shim of each Pod. Docker's shims have another namespace.
+shim_processes() {
+  grep -lsaE 'containerd-shim[a-z0-9-]*.-namespace.k8s[.]io' "$root"/proc/[0-9]*/cmdline | sed 's,/cmdline$,,; s,.*/,,'
+}
+
+# Prints the first process of each container.
 container_processes() {
-  grep -lsaE 'containerd-shim[a-z0-9-]*.-namespace.k8s[.]io' "$root"/proc/[0-9]*/cmdline | while read -r shim; do
-    shim=${shim%/*}
-    grep -lsx "PPid:.${shim##*/}" "$root"/proc/[0-9]*/status | sed 's,/status$,,; s,.*/,,'
+  for shim in $(shim_processes); do
+    grep -lsx "PPid:.$shim" "$root"/proc/[0-9]*/status | sed 's,/status$,,; s,.*/,,'
   done
 }
 

@@ -77,6 +77,8 @@ stop_pods() {
 power_off() {
   stop_pods "$1"
   end_containers all
+  # Shims ignore the signal with which systemd ends the last processes, and it would wait 90 seconds for them.
+  for pid in $(container_processes) $(shim_processes); do kill -KILL "$pid" 2>/dev/null; done
   systemctl --no-block poweroff
 }
 

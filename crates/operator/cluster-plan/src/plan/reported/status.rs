@@ -252,6 +252,7 @@ pub(crate) fn while_stopped(
             .cloned()
             .collect();
         plane.ready = count(plane.ready_machines.iter());
+        plane.ready_nodes = Some(plane.ready);
         *summary = Some(format!("{}/{}", plane.ready, plane.total));
     }
     status

@@ -57,7 +57,7 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
 /// A device that only a user switches may be unverified or out of order, until its host is down.
 fn fault(subject: &Subject<'_>, machine: &Machine) -> Option<(Fault, String)> {
     if let Some(error) = Switch::of(machine)
-        .filter(Switch::is_running)
+        .filter(|it| it.is_running() && it.stage != nico_api::power_switch::Stage::ShutDown)
         .and_then(|it| it.error)
     {
         return Some((Fault::Failed, error));

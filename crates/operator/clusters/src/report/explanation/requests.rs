@@ -52,6 +52,10 @@ pub(super) fn stop(subject: &Subject<'_>) -> Option<Notice> {
     Some(Notice {
         reason: reason.clone(),
         what: format!("the cluster is {}", reason.to_lowercase()),
+        cause: match ClusterReason::parse(reason)? {
+            ClusterReason::Stopped => String::new(),
+            _ => subject.stop()?.message.clone(),
+        },
         machines: subject.report.members().map(|it| it.name.clone()).collect(),
         next_step: match ClusterReason::parse(reason)? {
             ClusterReason::Stopping => "Wait until its hosts are off.".to_owned(),

@@ -55,7 +55,10 @@ pub fn of(observed: &Observed, intervals: &Intervals, now: Timestamp) -> PlanRep
             .filter(|condition| condition.status != "True")
             .map(|condition| condition.message.clone())
     };
-    let Some(assessment) = assessment else {
+    if !is_deleted && observed.cluster.stop().is_some() {
+        report.state = PlanState::Stopped;
+    }
+    let Some(assessment) = assessment.filter(|_| report.state != PlanState::Stopped) else {
         report.waits_for.extend(message(kind::READY));
         report.steps = steps;
         return report;
