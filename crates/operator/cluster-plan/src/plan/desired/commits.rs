@@ -42,7 +42,8 @@ pub(crate) fn stored(observed: &Observed) -> Option<SourceStatus> {
                 .or_else(|| status?.history.first().map(|it| it.commit.clone()))
                 .or_else(|| {
                     configurations.find_map(|it| NodeChange::without_previous(it).failure?.commit)
-                });
+                })
+                .or_else(|| configured(observed));
             commit.as_deref().map(only)
         });
     source.filter(|it| {
@@ -50,6 +51,15 @@ pub(crate) fn stored(observed: &Observed) -> Option<SourceStatus> {
             .iter()
             .all(|it| it.parse::<CommitId>().is_ok())
     })
+}
+
+/// The commit that the configurations have, or are getting.
+fn configured(observed: &Observed) -> Option<String> {
+    let newest = observed
+        .configurations
+        .values()
+        .max_by_key(|it| (it.spec.hold, NodeChange::of(it).previous.is_some()));
+    newest.map(|it| it.spec.reference.clone())
 }
 
 /// The stored commits, with what their comparison has found; `None` while the source is not resolved.

@@ -47,7 +47,8 @@ pub(super) fn next(observed: &Observed, assessment: &Assessment) -> Option<Sourc
         .as_ref()?
         .revision()
         .configuration_hash
-        != source.configuration_hash;
+        != source.configuration_hash
+        && !source.configuration_hash.is_empty();
     if is_compared {
         let may_differ = is_regenerated && source.changed_files > ChangedFiles::Ignored;
         return (may_differ || is_worth_recording(observed, assessment, source)).then_some(latest);

@@ -56,7 +56,7 @@ fn commits_that_change_no_system_change_nothing_that_happens_to_a_node() {
                     | Event::Conflict(_)
                     | Event::ToggleSlowEvaluation
                     | Event::PushUnrelated(..)
-                    | Event::Restore { .. }
+                    | Event::Restore { with_owners: true }
                     | Event::DeleteDefinition
             )
         });
