@@ -27,7 +27,7 @@ fn run(script: &str, arguments: &[&str]) {
 
 #[test]
 fn no_entry_point_harms_a_host_in_any_state() {
-    run("states.sh", &["53"]);
+    run("states.sh", &["101"]);
 }
 
 #[test]
