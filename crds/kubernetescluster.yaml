@@ -84,7 +84,7 @@ spec:
                   keep:
                     default: 28
                     description: |-
-                      Number of successful backups to keep for each trigger: schedule, upgrade, removal, restore, deletion and manual.
+                      Number of successful backups to keep for each trigger: schedule, upgrade, removal, restore, stop, deletion and manual.
                       Those of an earlier cluster with the same name are counted separately.
                     format: int32
                     maximum: 1000.0
@@ -1525,6 +1525,11 @@ spec:
                 required:
                 - members
                 type: object
+              failingProviders:
+                additionalProperties:
+                  type: string
+                description: The error of each provider in `spec.notifications` that does not work.
+                type: object
               history:
                 description: >-
                   The last 20 deployments, newest first. The first is that of the desired commit.
@@ -1535,6 +1540,41 @@ spec:
                     commit:
                       description: The latest Git commit with these systems.
                       type: string
+                    failure:
+                      description: The last failure of the deployment. It stays after a successful retry.
+                      nullable: true
+                      properties:
+                        machine:
+                          description: Name of the Machine.
+                          type: string
+                        message:
+                          description: The error message, without logs.
+                          type: string
+                        step:
+                          description: The step that failed.
+                          enum:
+                          - Source
+                          - Files
+                          - Evaluate
+                          - Build
+                          - Install
+                          - Copy
+                          - Apply
+                          - Drain
+                          - Activate
+                          - Confirm
+                          - Record
+                          - NodeReady
+                          - Gate
+                          - PodStart
+                          - Watch
+                          - Revert
+                          type: string
+                      required:
+                      - machine
+                      - message
+                      - step
+                      type: object
                     finishedAt:
                       description: Time at which the deployment succeeded, failed or was superseded.
                       format: date-time
@@ -1644,6 +1684,10 @@ spec:
                     message:
                       description: The reason why the removal needs an approval.
                       type: string
+                    ready:
+                      default: false
+                      description: Whether the machine still serves.
+                      type: boolean
                     volumes:
                       description: "The local volumes that would be lost: a claim as `NAMESPACE/NAME`, or a path on the host."
                       items:
@@ -1705,6 +1749,11 @@ spec:
                       - since
                       type: object
                     type: array
+                type: object
+              refusedNodeEdits:
+                additionalProperties:
+                  type: string
+                description: The error of the workload cluster for each Machine whose `spec.node` it refuses.
                 type: object
               restart:
                 description: The restart that `nico restart` has requested last. Absent if it was canceled.

@@ -82,16 +82,11 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     for object in &objects {
         let kind = object.types.clone().unwrap_or_default().kind;
         let what = format!("{kind} {}", object.name_any());
-        let (result, suffix) = match is_dry_run {
-            true => (
-                manifests::dry_run(client, namespace, object).await,
-                " (dry run)",
-            ),
-            false => (manifests::apply(client, namespace, object).await, ""),
-        };
-        result.with_context(|| format!("cannot apply {what} at {url}"))?;
+        let result = manifests::apply_with_warnings(client, namespace, object, is_dry_run).await;
+        let warnings = result.with_context(|| format!("cannot apply {what} at {url}"))?;
+        let suffix = if is_dry_run { " (dry run)" } else { "" };
         Screen::new().say(&format!("{what} applied{suffix}"))?;
-        if let Some(warning) = exposure_warning(&kind, object) {
+        for warning in warnings.into_iter().chain(exposure_warning(&kind, object)) {
             Screen::remark(&format!("warning: {what}: {warning}"));
         }
     }

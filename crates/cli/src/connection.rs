@@ -219,6 +219,24 @@ impl Management {
         self.get(name).await
     }
 
+    /// Returns the name that was given, or else that of the only cluster in the namespace.
+    pub(crate) async fn named_or_only(&self, name: Option<String>) -> anyhow::Result<String> {
+        if let Some(name) = name {
+            return Ok(name);
+        }
+        let (namespace, url) = (&self.namespace, &self.url);
+        let all = self
+            .api::<KubernetesCluster>()
+            .list(&kube::api::ListParams::default())
+            .await;
+        let all = all.with_context(|| format!("cannot read the clusters at {url}"))?;
+        match &Vec::from_iter(all.into_iter().filter_map(|it| it.metadata.name))[..] {
+            [] => anyhow::bail!("there is no cluster in the namespace {namespace} at {url}"),
+            [only] => Ok(only.clone()),
+            all => anyhow::bail!("name one of the clusters: {}", all.join(", ")),
+        }
+    }
+
     /// Records a user's action as an Event on an object.
     pub(crate) async fn record(&self, object: &impl Editable, reason: &'static str, note: String) {
         let events = Events::new(self.client.clone(), REPORTER);

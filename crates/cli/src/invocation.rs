@@ -31,7 +31,10 @@ pub(crate) fn parse<Arguments: FromArgMatches>(
         }
         understood => understood,
     };
-    Arguments::from_arg_matches(&matches.map_err(|error| name_the_variable(command, error))?)
+    Arguments::from_arg_matches(&matches.map_err(|error| {
+        let error = point_to_machines(command, error);
+        name_the_variable(command, error)
+    })?)
 }
 
 /// The exit code of a program, after the report of an error.
@@ -40,6 +43,22 @@ pub(crate) fn end(result: anyhow::Result<ExitCode>) -> ExitCode {
         report(&error);
         ExitCode::FAILURE
     })
+}
+
+/// Suggests `nico machines ssh` for `nico ssh`, in place of a command with a similar name.
+fn point_to_machines(command: &Command, mut error: clap::Error) -> clap::Error {
+    if let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand)
+        && ["ssh", "logs", "exec", "reboot"].contains(&word.as_str())
+        && command.find_subcommand("machines").is_some()
+    {
+        let tip = format!("use `nico machines {word} MACHINE`");
+        error.remove(ContextKind::SuggestedSubcommand);
+        error.insert(
+            ContextKind::Suggested,
+            ContextValue::StyledStrs(vec![tip.into()]),
+        );
+    }
+    error
 }
 
 /// Says of a bad value from which environment variable it came.

@@ -18,9 +18,9 @@ use crate::output::Screen;
 /// set, it is not changed.
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// Name of the cluster.
+    /// Name of the cluster. Defaults to the only one in the namespace.
     #[arg(value_name = "CLUSTER", value_parser = cluster_name)]
-    cluster: String,
+    cluster: Option<String>,
     /// Merge into this file instead, or print the kubeconfig with `-`.
     #[arg(long, value_name = "FILE")]
     file: Option<PathBuf>,
@@ -36,9 +36,10 @@ pub(crate) struct Arguments {
 
 pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let management = arguments.connection.open().await?;
-    let cluster = management.cluster(&arguments.cluster).await?;
+    let name = management.named_or_only(arguments.cluster).await?;
+    let cluster = management.cluster(&name).await?;
     let published = kubeconfig::fetch(&management.client, &cluster).await?;
-    let name = arguments.name.unwrap_or(arguments.cluster);
+    let name = arguments.name.unwrap_or(name);
     let file = match arguments.file {
         Some(file) if file == Path::new("-") => {
             return Ok(Screen::new().write(&kubeconfig::merge("", &published, &name, false)?)?);

@@ -62,6 +62,7 @@ mod server;
 #[cfg(feature = "gitops")]
 mod showing;
 mod status;
+mod support_bundle;
 mod sync;
 #[cfg(feature = "talos")]
 mod talos;
@@ -127,6 +128,7 @@ enum Command {
     Rollback(clusters::rollback::Arguments),
     Approve(clusters::approve::Arguments),
     Notify(clusters::notify::Arguments),
+    SupportBundle(support_bundle::Arguments),
     Override(clusters::override_windows::Arguments),
     Restart(clusters::restart::Arguments),
     Stop(clusters::stop::StopArguments),
@@ -233,6 +235,7 @@ pub fn nico() -> ExitCode {
         Command::History(arguments) => block_on(clusters::history::run(arguments)).map(done),
         Command::Rollback(arguments) => block_on(clusters::rollback::run(arguments)).map(done),
         Command::Approve(arguments) => block_on(clusters::approve::run(arguments)).map(done),
+        Command::SupportBundle(arguments) => block_on(support_bundle::run(arguments)).map(done),
         Command::Notify(arguments) => block_on(clusters::notify::run(arguments)).map(done),
         Command::Override(arguments) => {
             block_on(clusters::override_windows::run(arguments)).map(done)

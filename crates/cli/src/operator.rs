@@ -96,6 +96,8 @@ pub(crate) struct Operator {
     pub(crate) warnings: Vec<String>,
     /// The work directory of the Git sync, which runs only in `nico server`.
     pub(crate) sync_directory: Option<PathBuf>,
+    /// The URL of the NICO server, to which notifications link.
+    pub(crate) url: Option<String>,
 }
 
 impl Operator {
@@ -145,6 +147,7 @@ impl Operator {
             #[cfg(feature = "server")]
             warnings: warnings.unwrap_or_default(),
             sync_directory: None,
+            url: None,
         })
     }
 
@@ -178,6 +181,7 @@ impl Operator {
                 &self.arguments,
                 self.metrics.clone(),
                 self.sync_directory.as_deref(),
+                self.url.as_deref(),
                 self.netboot.as_ref(),
             ));
             let lost = leadership.lost();
@@ -220,6 +224,7 @@ async fn control(
     arguments: &Arguments,
     metrics: Metrics,
     sync_directory: Option<&Path>,
+    url: Option<&str>,
     netboot: Option<&Netboot>,
 ) -> anyhow::Result<()> {
     let installed = kinds::wait_until_installed(&context.client);
@@ -259,7 +264,7 @@ async fn control(
         Ok(())
     };
     let notifications = async {
-        nico_notifications::run(context.clone(), sync_directory.is_some()).await;
+        nico_notifications::run_with_web_ui(context.clone(), sync_directory.is_some(), url).await;
         Ok(())
     };
     let netboot = async {

@@ -19,7 +19,7 @@ use nico_preview::{Request, Target, render};
 use nico_terminal::tree::Line;
 
 use crate::NOT_THERE_YET;
-use crate::connection::{Connection, Management, cluster_name};
+use crate::connection::{Connection, cluster_name};
 use crate::format::Format;
 use crate::output::Screen;
 
@@ -38,12 +38,8 @@ use crate::output::Screen;
 #[derive(Args)]
 #[command(group(ArgGroup::new("revision").args(["reference", "working_tree"])))]
 pub(crate) struct Arguments {
-    /// Name of the cluster. A preview defaults to all clusters in the namespace.
-    #[arg(
-        value_name = "CLUSTER",
-        value_parser = cluster_name,
-        required_unless_present_any = ["all_namespaces", "revision"]
-    )]
+    /// Name of the cluster. Defaults to the only one in the namespace, and for a preview to all of them.
+    #[arg(value_name = "CLUSTER", value_parser = cluster_name)]
     cluster: Option<String>,
     /// Plan all clusters in all namespaces. Unless this is a preview, JSON and YAML output is then a list of plans.
     #[arg(long, short = 'A', conflicts_with_all = ["cluster", "namespace"])]
@@ -168,16 +164,18 @@ async fn preview(arguments: &Arguments, target: Target) -> anyhow::Result<Previe
 }
 
 async fn show_plans(arguments: &Arguments) -> anyhow::Result<ExitCode> {
-    let Management {
-        client,
-        namespace,
-        url,
-        ..
-    } = arguments.connection.open().await?;
-    let settings = arguments.settings();
-    let clusters = match arguments.cluster.clone() {
-        Some(name) => vec![(namespace, name)],
-        None => {
+    let management = arguments.connection.open().await?;
+    let (client, url, settings) = (
+        management.client.clone(),
+        management.url.clone(),
+        arguments.settings(),
+    );
+    let clusters = match arguments.all_namespaces {
+        false => vec![(
+            management.namespace.clone(),
+            management.named_or_only(arguments.cluster.clone()).await?,
+        )],
+        true => {
             let all = Api::<KubernetesCluster>::all(client.clone())
                 .list_metadata(&ListParams::default())
                 .await;

@@ -226,6 +226,7 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         prepare_namespace(&server, settings.namespace.as_deref().unwrap_or("default")).await?;
     let mut operator = Operator::start(settings, server.client(), stop).await?;
     operator.sync_directory = Some(sync_directory);
+    operator.url = Some(server.url().to_owned());
     let warnings = operator.warnings.iter();
     server.set_startup_warnings(warnings.map(|it| format!("{it} (checked at startup)")));
     let (mut status, readiness) = (server.status(), operator.readiness.clone());

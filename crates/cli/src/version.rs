@@ -34,7 +34,7 @@ pub(crate) struct Arguments {
     connection: Connection,
 }
 
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 struct Versions {
     client: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -48,9 +48,7 @@ struct Versions {
 pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let mut versions = Versions {
         client: BUILD,
-        api: None,
-        server: None,
-        operator: None,
+        ..Versions::default()
     };
     let asked = match arguments.client {
         true => Ok(Ok(())),
@@ -70,6 +68,16 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         Ok(())
     })?;
     asked.context("the API server did not respond")?
+}
+
+/// The output of `nico version -o json`, with the versions that are known.
+pub(crate) async fn report(connection: &Connection) -> serde_json::Value {
+    let mut versions = Versions {
+        client: BUILD,
+        ..Versions::default()
+    };
+    ask(connection, &mut versions).await.ok();
+    serde_json::json!(versions)
 }
 
 async fn ask(connection: &Connection, versions: &mut Versions) -> anyhow::Result<()> {

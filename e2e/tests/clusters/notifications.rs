@@ -2,6 +2,7 @@
 
 use anyhow::{Result, ensure};
 use nico_e2e::{Process, commit_runs, eventually, say, skipped_without};
+use nico_sandbox::distribution::Distribution;
 use serde_json::{Value, json};
 
 use crate::recovery::cluster::{Cluster, Kind};
@@ -89,6 +90,9 @@ async fn report(cluster: &mut Cluster<'_>) -> Result<()> {
         )
         .await?;
 
+    cluster
+        .wait_for_notice("notifications do not reach slack")
+        .await?;
     drop(ntfy);
     let original = cluster.lab.stack.sandbox().repository().read("k3s.nix")?;
     let push = async |cluster: &Cluster<'_>, text: &str, result: &str| {
@@ -135,8 +139,16 @@ async fn report(cluster: &mut Cluster<'_>) -> Result<()> {
     cluster.on("w-01", "systemctl stop k3s")?;
     services.read(&feed, "not ready").await?;
     cluster.on("w-01", "systemctl start k3s")?;
-    let messages = services.read(&feed, "is back").await?;
+    services.read(&feed, "is back").await?;
+    let messages = services.read(&feed, "resolved: commit").await?;
     say(&messages);
+    // These two have their own clocks.
+    let messages = Vec::from_iter(
+        messages
+            .lines()
+            .filter(|it| !it.contains("resolved: ") && !it.contains("reach slack")),
+    )
+    .join("\n");
     let expected = [
         "a test",
         "rolled back",
@@ -158,4 +170,34 @@ async fn report(cluster: &mut Cluster<'_>) -> Result<()> {
             .await?;
     ensure!(!public.contains(TOPIC) && !public.contains(&token));
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn a_lost_quorum_is_one_urgent_message_and_its_all_clear() -> Result<()> {
+    if skipped_without(&[("ntfy", "ntfy"), ("curl", "curl")]) {
+        return Ok(());
+    }
+    Cluster::run(Kind::Three(Distribution::K3s), &[], async |cluster| {
+        let services = Services::new(cluster.lab)?;
+        let _ntfy = start_ntfy(&services, 81).await?;
+        let address = format!("--from-literal=address=http://127.0.0.1:81/{TOPIC}");
+        cluster.lab.kubectl(&["create", "secret", "generic", "phone", &address]).await?;
+        cluster.patch(json!({"notifications": [{"name": "phone", "type": "ntfy", "secretRef": {"name": "phone"}}]})).await?;
+        let feed = format!("127.0.0.1:81/{TOPIC}/json?poll=1");
+        for name in ["cp-02", "cp-03"] {
+            cluster.host(name)?.power_off();
+        }
+        services.read(&feed, "priority").await?;
+        cluster.nico(&["support-bundle"]).await?;
+        for name in ["cp-02", "cp-03"] {
+            cluster.host(name)?.power_on()?;
+        }
+        cluster.settle("back").await?;
+        let messages = services.read(&feed, "the cluster is back").await?;
+        say(&messages);
+        ensure!(messages.lines().count() == 2 && messages.contains(r#""priority":5"#));
+        Ok(())
+    })
+    .await
 }

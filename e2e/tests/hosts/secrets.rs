@@ -71,6 +71,7 @@ async fn exposed_secrets_are_migrated_and_rotated_on_a_running_cluster() -> Resu
                 "no Event {event}"
             );
         }
+        the_support_bundle_has_no_secret(lab, &needles)?;
         planted_secrets_are_found(lab, &needles)?;
 
         lab.kubectl(&["delete", "kcluster", "home", "--timeout=120s"])
@@ -203,4 +204,29 @@ fn planted_secrets_are_found(lab: &Lab, needles: &[Needle]) -> Result<()> {
     ensure!(leaks.len() == 5, "{leaks:#?}");
     on_host(lab, SPARE, "rm /etc/planted")?;
     on_host(lab, NODES[1], &format!("rm {files}")).map(drop)
+}
+
+/// The secret in the journal is one of its own, because the later searches would find any other there.
+fn the_support_bundle_has_no_secret(lab: &Lab, needles: &[Needle]) -> Result<()> {
+    run(
+        lab,
+        "kubectl create secret generic app --from-literal=password=correct-horse",
+    )?;
+    on_host(
+        lab,
+        NODES[1],
+        "echo 'login with correct-horse' | systemd-cat; journalctl --sync",
+    )?;
+    let bundle = run(
+        lab,
+        "nico support-bundle --file bundle.tar.gz && tar -xzOf bundle.tar.gz",
+    )?;
+    for part in ["login with [redacted]", "KeyRotated", "Next steps"] {
+        ensure!(bundle.contains(part), "the bundle lacks {part}");
+    }
+    ensure!(
+        !needles.iter().any(|it| it.is_in(bundle.as_bytes())),
+        "a secret is in the bundle"
+    );
+    Ok(())
 }

@@ -28,6 +28,7 @@ pub(crate) const LISTED: &[Group] = &[
             "kubeconfig",
             "health",
             "notify",
+            "support-bundle",
         ],
     },
     Group {

@@ -22,12 +22,13 @@ impl Review {
     /// An error that is already stored is only a warning, so that it does not block a change to another gate.
     pub(crate) fn answer(self) -> Value {
         let stored = problems(&self.request.old_object);
-        let (old, mut new): (Vec<_>, Vec<_>) = problems(&self.request.object)
+        let (mut old, mut new): (Vec<_>, Vec<_>) = problems(&self.request.object)
             .into_iter()
             .partition(|it| stored.contains(it));
         if self.request.object.is_null() {
             new.extend(nico_validation::deletion_refusal(&self.request.old_object));
         }
+        old.extend(nico_validation::ineffective_fields(&self.request.object));
         let mut response =
             json!({"uid": self.request.uid, "allowed": new.is_empty(), "warnings": old});
         if !new.is_empty() {

@@ -18,6 +18,7 @@
 //! - [`examinations`]: reads the Pods and units of the nodes that are being updated
 //! - [`evaluations`]: evaluates the flake of a cluster before its adoption
 
+mod causes;
 pub mod controller;
 pub mod evaluations;
 pub mod examinations;

@@ -8,10 +8,13 @@ use kube::ResourceExt;
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, conditions as kind};
 use nico_api::{condition, labels};
 use nico_runtime::category::{Categorized, Category};
+use nico_runtime::causes::chain;
 use nico_runtime::context::Context;
 use nico_runtime::status;
+use nico_terminal::text::{abridge, printable};
 
 use crate::action::Action;
+use crate::causes;
 use crate::execute::{ExecuteError, Executor};
 use crate::metrics::Metrics;
 use crate::observe::{ObserveError, Observer};
@@ -67,11 +70,14 @@ impl Reconciler {
     /// exists.
     pub async fn reconcile(&self, namespace: &str, name: &str) -> Result<Option<Duration>, Error> {
         let started = Instant::now();
-        let Some((observed, plan, now)) = self.plan(namespace, name, started).await? else {
+        let Some((observed, mut plan, now)) = self.plan(namespace, name, started).await? else {
             self.metrics.forget(namespace, name);
             return Ok(None);
         };
-        let executed = self.execute(&observed, &plan).await;
+        let mut refused = BTreeMap::new();
+        let executed = self.execute(&observed, &plan, &mut refused).await;
+        plan.status.refused_node_edits = refused;
+        plan.status.failing_providers.clear();
         if executed.is_ok() && plan.actions.contains(&Action::RemoveFinalizer) {
             self.observer.workloads.forget(observed.uid());
             self.observer.inspections.forget(observed.uid());
@@ -144,7 +150,13 @@ impl Reconciler {
         }
     }
 
-    async fn execute(&self, observed: &Observed, plan: &Plan) -> Result<(), ExecuteError> {
+    /// `refused` receives the error for each machine whose Node cannot be edited.
+    async fn execute(
+        &self,
+        observed: &Observed,
+        plan: &Plan,
+        refused: &mut BTreeMap<String, String>,
+    ) -> Result<(), ExecuteError> {
         let namespace = observed.cluster.namespace().unwrap_or_default();
         let name = observed.name();
         let workload_cluster = match observed.workload {
@@ -167,9 +179,12 @@ impl Reconciler {
                     continue;
                 }
                 // A label that a policy refuses must not stop a rollout.
-                Err(error) if matches!(action, Action::EditNode { .. }) => {
-                    let event =
-                        transitions::warning("NodeEditFailed", nico_runtime::causes::chain(&error));
+                Err(error) if let Action::EditNode { machine, .. } = action => {
+                    let cause = abridge(printable(&chain(&error)), 300);
+                    if error.category() != Category::Conflict {
+                        refused.insert(machine.to_string(), cause.clone());
+                    }
+                    let event = transitions::warning("NodeEditFailed", cause);
                     self.context.events.publish(&observed.cluster, event).await;
                     continue;
                 }
@@ -199,9 +214,22 @@ impl Reconciler {
         desired: &KubernetesClusterStatus,
         now: Timestamp,
     ) -> Result<(), Error> {
-        let before = observed.cluster.status.clone().unwrap_or_default();
+        let mut before = observed.cluster.status.clone().unwrap_or_default();
+        // That field belongs to the notification controller.
+        before.failing_providers.clear();
         if before == *desired {
             return Ok(());
+        }
+        if before.history.first().map(|it| (it.name(), it.result))
+            != desired.history.first().map(|it| (it.name(), it.result))
+            && let Err(error) =
+                causes::store(&self.context.client, observed, &desired.history).await
+        {
+            tracing::warn!(
+                cluster = observed.name(),
+                error = chain(&error),
+                "cannot store the cause of a failure"
+            );
         }
         let written = status::apply(
             &self.context.client,

@@ -1,5 +1,6 @@
 //! Writes, reads and applies Kubernetes manifests.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -17,6 +18,11 @@ use crate::error::Error;
 
 /// The field manager of `nico apply`.
 const APPLIER: &str = "nico-apply";
+
+const MAX_FILE_MIB: u64 = 64;
+
+/// The limit of an API server for one request.
+const MAX_OBJECT_MIB: usize = 3;
 
 /// Formats an object as a manifest for Git, without its status and the metadata that controllers add.
 pub fn yaml(object: &impl Serialize) -> String {
@@ -70,15 +76,29 @@ fn read_files(files: &[PathBuf]) -> Result<Vec<DynamicObject>, Error> {
     let mut objects = Vec::new();
     for file in files {
         let (name, bytes) = if file == Path::new("-") {
-            let mut bytes = Vec::new();
-            let result = io::stdin().read_to_end(&mut bytes);
-            ("standard input".into(), result.map(|_| bytes))
+            ("standard input".into(), read_limited(io::stdin(), 0))
         } else {
-            (file.to_string_lossy(), fs::read(file))
+            (
+                file.to_string_lossy(),
+                fs::File::open(file).and_then(|it| read_limited(&it, it.metadata()?.len())),
+            )
         };
-        objects.extend(parse(&bytes.map_err(Error::file(file))?, &name)?);
+        let bytes = bytes.map_err(Error::file(file))?;
+        let bytes = bytes.ok_or_else(|| {
+            Error::Refused(format!(
+                "cannot read {name}: it is larger than {MAX_FILE_MIB} MiB"
+            ))
+        })?;
+        objects.extend(parse(&bytes, &name)?);
     }
     Ok(objects)
+}
+
+/// Returns `None` for input that is too large. The `size` of a pipe is zero.
+fn read_limited(input: impl Read, size: u64) -> io::Result<Option<Vec<u8>>> {
+    let (limit, mut bytes) = (MAX_FILE_MIB << 20, Vec::new());
+    let fits = size <= limit && input.take(limit + 1).read_to_end(&mut bytes)? as u64 <= limit;
+    Ok(fits.then_some(bytes))
 }
 
 /// Lists the manifests in name order. Like kubectl, it does not follow symbolic links to directories.
@@ -127,7 +147,9 @@ fn dynamic_object(Manifest { origin, mut object }: Manifest) -> Result<DynamicOb
 /// # Errors
 /// If the API server rejects the object, for example because of an unknown field.
 pub async fn apply(client: &Client, namespace: &str, object: &DynamicObject) -> Result<(), Error> {
-    patch(client, namespace, object, PatchParams::apply(APPLIER)).await
+    apply_with_warnings(client, namespace, object, false)
+        .await
+        .map(drop)
 }
 
 /// Lets the API server check an object as [`apply`] would, without storing it.
@@ -139,34 +161,55 @@ pub async fn dry_run(
     namespace: &str,
     object: &DynamicObject,
 ) -> Result<(), Error> {
-    patch(
-        client,
-        namespace,
-        object,
-        PatchParams::apply(APPLIER).dry_run(),
-    )
-    .await
+    apply_with_warnings(client, namespace, object, true)
+        .await
+        .map(drop)
 }
 
-async fn patch(
+/// Like [`apply`] or [`dry_run`]. Returns a warning for each field that has no effect.
+///
+/// # Errors
+/// As for [`apply`].
+pub async fn apply_with_warnings(
     client: &Client,
     namespace: &str,
     object: &DynamicObject,
-    parameters: PatchParams,
-) -> Result<(), Error> {
+    dry_run: bool,
+) -> Result<Vec<String>, Error> {
+    let manifest = json!(object);
+    if manifest.to_string().len() > MAX_OBJECT_MIB << 20 {
+        return Err(Error::Refused(format!(
+            "the object is larger than {MAX_OBJECT_MIB} MiB"
+        )));
+    }
     let kind = GroupVersionKind::try_from(object.types.clone().unwrap_or_default());
     let kind = kind.map_err(|error| Error::Refused(error.to_string()))?;
-    let (resource, capabilities) = pinned_kind(client, &kind).await?;
+    let (resource, capabilities) =
+        pinned_kind(client, &kind)
+            .await
+            .map_err(|error| match error {
+                kube::Error::Discovery(_) => Error::Refused(format!(
+                    "{} has no kind {:?}; check its spelling and its capital letters",
+                    kind.api_version(),
+                    kind.kind
+                )),
+                other => other.into(),
+            })?;
     let own = object.metadata.namespace.as_deref();
     let namespace = own.filter(|own| !own.is_empty()).unwrap_or(namespace);
     let api: Api<DynamicObject> = match capabilities.scope {
         Scope::Cluster => Api::all_with(client.clone(), &resource),
         Scope::Namespaced => Api::namespaced_with(client.clone(), namespace, &resource),
     };
-    let parameters = parameters.force().validation_strict();
-    api.patch(&object.name_any(), &parameters, &Patch::Apply(object))
+    let parameters = PatchParams {
+        dry_run,
+        ..PatchParams::apply(APPLIER).force().validation_strict()
+    };
+    let stored = api
+        .patch(&object.name_any(), &parameters, &Patch::Apply(object))
         .await?;
-    Ok(())
+    let warnings = [manifest, json!(stored)].map(|it| nico_validation::ineffective_fields(&it));
+    Ok(BTreeSet::from_iter(warnings.concat()).into_iter().collect())
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Runs one task for each cluster that has providers.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::pin::pin;
 use std::time::Duration;
 
@@ -12,18 +12,21 @@ use kube::runtime::{WatchStreamExt, reflector, watcher};
 use kube::{Api, ResourceExt};
 use nico_api::KubernetesCluster;
 use nico_api::git_sync::managed_by;
+use nico_api::names::CommitId;
 use nico_clusters::report::snapshot::{Known, Scope, Snapshot};
 use nico_clusters::report::status::report;
 use nico_runtime::backoff::Backoff;
 use nico_runtime::causes::chain;
 use nico_runtime::context::Context;
 use nico_runtime::events::{Event, EventKind};
+use nico_runtime::status;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::message::{Kind, Message};
 use crate::outbox::Outbox;
+use crate::request::Sender;
 use crate::response::Failure;
 use crate::topics::Topics;
 use crate::{delivery, store};
@@ -31,8 +34,16 @@ use crate::{delivery, store};
 /// Slack accepts one message a second.
 const TICK: Duration = Duration::from_secs(1);
 
+/// The interval at which the Secrets of the providers are checked.
+const CHECK: Duration = Duration::from_mins(1);
+
 /// Runs until the context is shut down. `has_syncs` says whether the API has GitSyncs.
 pub async fn run(context: Context, has_syncs: bool) {
+    run_with_web_ui(context, has_syncs, None).await;
+}
+
+/// Like [`run`]. Messages link to the NICO server at `url`.
+pub async fn run_with_web_ui(context: Context, has_syncs: bool, url: Option<&str>) {
     let api: Api<DeserializeGuard<KubernetesCluster>> = Api::all(context.client.clone());
     let (clusters, writer) = reflector::store();
     let events = watcher(api, watcher::Config::default())
@@ -52,7 +63,7 @@ pub async fn run(context: Context, has_syncs: bool) {
         {
             let start = || {
                 AbortOnDropHandle::new(tokio::spawn(Box::pin(
-                    Notifier::new(&context, cluster).run(has_syncs),
+                    Notifier::new(&context, cluster, url).run(has_syncs),
                 )))
             };
             tasks.insert(
@@ -67,6 +78,10 @@ struct Notifier {
     context: Context,
     secrets: Api<Secret>,
     cluster: KubernetesCluster,
+    link: Option<String>,
+    /// The errors in the Secrets of the providers, and the time of their next check.
+    secret_errors: BTreeMap<String, String>,
+    next_check: Instant,
     outbox: Outbox,
     /// The content of the Secret, once it has been read.
     stored: Option<Outbox>,
@@ -79,10 +94,13 @@ struct Attempts {
     is_running: bool,
     failures: u32,
     not_before: Option<Instant>,
+    /// The messages that the provider has refused, and the time at which they get another try.
+    skipped: Vec<Message>,
+    skipped_until: Option<Instant>,
 }
 
 impl Notifier {
-    fn new(context: &Context, cluster: &KubernetesCluster) -> Self {
+    fn new(context: &Context, cluster: &KubernetesCluster, url: Option<&str>) -> Self {
         Self {
             secrets: Api::namespaced(
                 context.client.clone(),
@@ -90,6 +108,15 @@ impl Notifier {
             ),
             context: context.clone(),
             cluster: cluster.clone(),
+            link: url.map(|it| {
+                format!(
+                    "{it}/ui/clusters/{}/{}",
+                    cluster.namespace().unwrap_or_default(),
+                    cluster.name_any()
+                )
+            }),
+            secret_errors: BTreeMap::new(),
+            next_check: Instant::now(),
             outbox: Outbox::default(),
             stored: None,
             providers: HashMap::new(),
@@ -162,38 +189,110 @@ impl Notifier {
     /// A message is stored before it is sent, and removed afterwards, so a restart can repeat it but not lose it.
     async fn advance(&mut self, topics: &Topics) -> kube::Result<()> {
         if self.stored.is_none() {
-            self.outbox = store::load(&self.secrets, &self.cluster).await?;
+            let loaded = store::load(&self.secrets, &self.cluster).await;
+            if let Err(kube::Error::SerdeError(_)) = loaded {
+                let error = format!(
+                    "the outbox in the Secret {} is damaged; delete that Secret",
+                    store::name(&self.cluster)
+                );
+                let providers = self.cluster.spec.notifications.iter();
+                self.report(
+                    providers
+                        .map(|it| (it.name.clone(), error.clone()))
+                        .collect(),
+                )
+                .await?;
+            }
+            self.outbox = loaded?;
             self.stored = Some(self.outbox.clone());
         }
-        self.outbox
-            .update(topics, &self.cluster.spec.notifications, Timestamp::now());
+        let has_news =
+            self.outbox
+                .update(topics, &self.cluster.spec.notifications, Timestamp::now());
         self.save().await?;
+        let sender = self.sender();
         for provider in self.cluster.spec.notifications.clone() {
             let attempts = self.providers.entry(provider.name.clone()).or_default();
+            // Older messages go first if they can.
+            if has_news || attempts.skipped_until <= Some(Instant::now()) {
+                attempts.skipped.clear();
+            }
             let is_due = |it: &&Message| {
                 !attempts.is_running
                     && (it.event == Kind::Test || attempts.not_before <= Some(Instant::now()))
             };
-            let Some(message) = self.outbox.next(&provider.name).filter(is_due).cloned() else {
+            let Some(message) = self
+                .outbox
+                .next(&provider.name, &attempts.skipped)
+                .filter(is_due)
+                .cloned()
+            else {
                 continue;
             };
             attempts.is_running = true;
-            let cluster = format!(
-                "{}/{}",
-                self.cluster.namespace().unwrap_or_default(),
-                self.cluster.name_any()
-            );
-            let secrets = self.secrets.clone();
+            let (secrets, sender) = (self.secrets.clone(), sender.clone());
             self.deliveries.spawn(async move {
-                let result = delivery::send(
-                    &secrets,
-                    &provider,
-                    cluster.trim_start_matches("default/"),
-                    &message,
-                )
-                .await;
+                let result = delivery::send(&secrets, &provider, &sender, &message).await;
                 (provider.name, message, result.err())
             });
+        }
+        self.check_secrets().await;
+        self.report(
+            self.outbox
+                .errors
+                .clone()
+                .into_iter()
+                .chain(self.secret_errors.clone())
+                .collect(),
+        )
+        .await
+    }
+
+    fn sender(&self) -> Sender {
+        let name = format!(
+            "{}/{}",
+            self.cluster.namespace().unwrap_or_default(),
+            self.cluster.name_any()
+        );
+        let reference = self
+            .cluster
+            .spec
+            .reference
+            .as_deref()
+            .filter(|it| !it.is_empty() && it.parse::<CommitId>().is_err());
+        Sender {
+            name: name.trim_start_matches("default/").to_owned(),
+            link: self.link.clone(),
+            reference: reference.map(|it| {
+                it.trim_start_matches("refs/heads/")
+                    .trim_start_matches("refs/tags/")
+                    .to_owned()
+            }),
+        }
+    }
+
+    async fn check_secrets(&mut self) {
+        if self.next_check <= Instant::now() {
+            self.next_check = Instant::now() + CHECK;
+            self.secret_errors.clear();
+            for provider in &self.cluster.spec.notifications {
+                let error = delivery::check(&self.secrets, provider).await.err();
+                self.secret_errors
+                    .extend(error.map(|it| (provider.name.clone(), it)));
+            }
+        }
+    }
+
+    /// Writes the errors of the providers into the cluster's status.
+    async fn report(&self, errors: BTreeMap<String, String>) -> kube::Result<()> {
+        if self
+            .cluster
+            .status
+            .iter()
+            .any(|it| it.failing_providers != errors)
+        {
+            let fields = serde_json::json!({"failingProviders": errors});
+            status::apply(&self.context.client, store::MANAGER, &self.cluster, fields).await?;
         }
         Ok(())
     }
@@ -205,13 +304,24 @@ impl Notifier {
         failure: Option<Failure>,
     ) -> kube::Result<()> {
         self.outbox.settle(&provider, message, failure.as_ref());
-        let failures = self
-            .providers
-            .remove(&provider)
-            .unwrap_or_default()
-            .failures
-            + 1;
-        if let Some(Failure { cause, retry_after }) = failure {
+        let attempts = self.providers.entry(provider.clone()).or_default();
+        (attempts.is_running, attempts.not_before) = (false, None);
+        if let Some(Failure {
+            cause,
+            retry_after,
+            affects_all,
+        }) = failure
+        {
+            attempts.failures += 1;
+            let retry = retry_after.map(|it| {
+                Instant::now() + it.max(Backoff::RECONCILE.delay(attempts.failures, 1.0))
+            });
+            if affects_all {
+                attempts.not_before = retry;
+            } else if retry.is_some() {
+                attempts.skipped.push(message.clone());
+                attempts.skipped_until = retry;
+            }
             let note = format!("cannot notify {provider}: {cause}");
             let event = Event {
                 kind: EventKind::Warning,
@@ -220,16 +330,13 @@ impl Notifier {
                 note,
             };
             self.context.events.publish(&self.cluster, event).await;
-            let not_before = retry_after
-                .map(|it| Instant::now() + it.max(Backoff::RECONCILE.delay(failures, 1.0)));
-            self.providers.insert(
-                provider,
-                Attempts {
-                    is_running: false,
-                    failures,
-                    not_before,
-                },
-            );
+        } else {
+            attempts.failures = 0;
+            self.secret_errors.remove(&provider);
+            // A test shows that a user has repaired the provider.
+            if message.event == Kind::Test {
+                attempts.skipped.clear();
+            }
         }
         self.save().await
     }

@@ -5,21 +5,17 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::jiff::Timestamp;
 use kube::Api;
+use nico_api::explanation::Notice;
 use nico_api::kubernetes_cluster::Provider;
 use nico_runtime::causes::chain;
 
-use crate::message::Message;
-use crate::request::{self, Endpoint};
+use crate::message::{Kind, Message};
+use crate::request::{self, Endpoint, Sender};
 use crate::response::{self, Failure};
 
 const TIMEOUT: Duration = Duration::from_secs(15);
 
-pub(crate) async fn send(
-    secrets: &Api<Secret>,
-    provider: &Provider,
-    cluster: &str,
-    message: &Message,
-) -> Result<(), Failure> {
+async fn endpoint(secrets: &Api<Secret>, provider: &Provider) -> Result<Endpoint, String> {
     let name = &provider.secret_ref.name;
     let secret = secrets.get_opt(name).await.map_err(|it| chain(&it))?;
     let data = secret
@@ -33,12 +29,35 @@ pub(crate) async fn send(
             .unwrap_or_default();
         text.trim_start_matches('\u{feff}').trim().to_owned()
     });
-    let endpoint = Endpoint {
+    Ok(Endpoint {
         kind: provider.type_,
         address,
         token,
+    })
+}
+
+/// Finds the errors in a provider's Secret that show without a request.
+pub(crate) async fn check(secrets: &Api<Secret>, provider: &Provider) -> Result<(), String> {
+    let notice = Notice {
+        commit: Some(String::new()),
+        ..Notice::default()
     };
-    let request = request::build(&endpoint, cluster, message).map_err(str::to_owned)?;
+    request::build(
+        &endpoint(secrets, provider).await?,
+        &Sender::default(),
+        &Message::of(Kind::Test, &notice),
+    )?;
+    Ok(())
+}
+
+pub(crate) async fn send(
+    secrets: &Api<Secret>,
+    provider: &Provider,
+    sender: &Sender,
+    message: &Message,
+) -> Result<(), Failure> {
+    let endpoint = endpoint(secrets, provider).await?;
+    let request = request::build(&endpoint, sender, message).map_err(str::to_owned)?;
     let environment = std::env::vars_os()
         .filter_map(|(key, value)| key.into_string().ok().zip(value.into_string().ok()))
         .collect();

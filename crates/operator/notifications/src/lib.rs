@@ -2,7 +2,7 @@
 //!
 //! This controller only reads what the others report, so a provider can never delay a rollout.
 //!
-//! - `topics`: what is worth a `message`; `outbox`: what has been sent, and what has not. No I/O.
+//! - `topics`: what is worth a `message`; `outbox`: what has been sent, and what has not; `problems`: their all-clears. No I/O.
 //! - `request`, `response`: the protocols of the providers. No I/O.
 //! - `controller`: one task for each cluster; `store`: the Secret with its outbox; `delivery`: sends one message
 
@@ -10,10 +10,11 @@ mod controller;
 mod delivery;
 mod message;
 mod outbox;
+mod problems;
 mod request;
 mod response;
 mod store;
 mod topics;
 
-pub use controller::run;
+pub use controller::{run, run_with_web_ui};
 pub use store::test_results;

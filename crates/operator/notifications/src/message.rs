@@ -20,6 +20,7 @@ pub(crate) enum Kind {
     ApprovalAwaited,
     Remediation,
     Problem,
+    Resolved,
     Test,
     Status(CommitState),
 }
@@ -45,6 +46,9 @@ pub(crate) struct Message {
     pub(crate) next_step: String,
     pub(crate) commit: Option<String>,
     pub(crate) machines: Vec<String>,
+    /// Whether the cluster serves, in a message about a problem.
+    #[serde(default)]
+    pub(crate) service: String,
 }
 
 impl Message {
@@ -61,6 +65,17 @@ impl Message {
             next_step: text(&notice.next_step, 400),
             commit: notice.commit.clone(),
             machines: notice.machines.iter().take(20).cloned().collect(),
+            service: String::new(),
+        }
+    }
+
+    /// The priority on ntfy's scale: 2 is silent, 3 is the default, and 5 may wake its reader.
+    pub(crate) fn priority(&self) -> u8 {
+        match (self.event, self.severity) {
+            (Kind::ClusterDown, _) => 5,
+            (Kind::HostDown, _) | (Kind::Problem, Level::Error) => 4,
+            (Kind::ClusterBack, _) | (_, Level::Warning | Level::Error) => 3,
+            (_, Level::Info) => 2,
         }
     }
 

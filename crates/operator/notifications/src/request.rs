@@ -2,7 +2,6 @@
 
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{Request, Uri};
-use nico_api::explanation::Level;
 use nico_api::kubernetes_cluster::ProviderType::{
     self, Forgejo, GenericHmac, Github, Gitlab, Ntfy, Slack,
 };
@@ -19,12 +18,23 @@ pub(crate) struct Endpoint {
     pub(crate) token: String,
 }
 
-/// Builds the request for a message about `cluster`. An error quotes nothing from the Secret.
+/// The cluster that a message is about.
+#[derive(Clone, Default)]
+pub(crate) struct Sender {
+    pub(crate) name: String,
+    /// Its page in the web UI. A commit status has no link, because it may be public.
+    pub(crate) link: Option<String>,
+    /// Its branch or tag.
+    pub(crate) reference: Option<String>,
+}
+
+/// Builds the request for a message. An error quotes nothing from the Secret.
 pub(crate) fn build(
     endpoint: &Endpoint,
-    cluster: &str,
+    sender: &Sender,
     message: &Message,
 ) -> Result<Request<String>, &'static str> {
+    let (cluster, link) = (&sender.name, sender.link.as_deref().unwrap_or_default());
     let Endpoint {
         kind,
         address,
@@ -44,34 +54,30 @@ pub(crate) fn build(
         url.path().trim_end_matches('/'),
         format!("{cluster}: {}", message.what),
     );
-    let text = format!("{}\n{}", message.cause, message.next_step)
-        .trim()
-        .to_owned();
+    let lines = [&*message.cause, &message.service, &message.next_step];
+    let text = Vec::from_iter(lines.into_iter().filter(|it| !it.is_empty())).join("\n");
     let (url, body) = match kind {
         GenericHmac => {
             let mut body = json!(message);
             body["cluster"] = json!(cluster);
+            body["priority"] = json!(message.priority());
+            body["link"] = json!(sender.link);
             (address.clone(), body)
         }
         // Discord's compatible endpoint has the lowest limit.
         Slack => (
             address.clone(),
-            json!({"text": limited(&inert(&format!("{title}\n{text}")), 2000), "unfurl_links": false}),
+            json!({"text": limited(inert(&format!("{title}\n{text}\n{link}")).trim_end(), 2000), "unfurl_links": false}),
         ),
         Ntfy => {
             let (root, topic) = path
                 .rsplit_once('/')
                 .ok_or("the Secret's `address` must end with a topic")?;
-            let priority = match message.severity {
-                Level::Info => 2,
-                Level::Warning => 3,
-                Level::Error => 4,
-            };
             let query = url.query().map(|it| format!("?{it}")).unwrap_or_default();
             let text = if text.is_empty() { &title } else { &text };
             (
                 format!("{origin}{root}/{query}"),
-                json!({"topic": topic, "title": title, "message": text, "priority": priority}),
+                json!({"topic": topic, "title": title, "message": text, "priority": message.priority(), "click": link}),
             )
         }
         Github | Gitlab | Forgejo => {
@@ -81,10 +87,12 @@ pub(crate) fn build(
                 .commit
                 .as_ref()
                 .ok_or("the cluster has no commit yet")?;
-            (
-                format!("{repository}/statuses/{commit}"),
-                status(*kind, cluster, message),
-            )
+            let mut status = status(*kind, cluster, message);
+            // GitLab would otherwise choose any branch that has the commit.
+            if let Some(reference) = sender.reference.as_ref().filter(|_| *kind == Gitlab) {
+                status["ref"] = json!(reference);
+            }
+            (format!("{repository}/statuses/{commit}"), status)
         }
     };
     let (mut request, body) = (
@@ -108,6 +116,9 @@ fn repository_api(kind: ProviderType, origin: &str, path: &str) -> Option<String
         (Gitlab, _) => format!("{origin}/api/v4/projects/{}", path[1..].replace('/', "%2F")),
         (Github, "https://github.com" | "https://www.github.com") => {
             format!("https://api.github.com/repos{repository}")
+        }
+        (Github, _) if origin.ends_with(".ghe.com") => {
+            format!("{}/repos{repository}", origin.replacen("://", "://api.", 1))
         }
         (Github, _) => format!("{origin}/api/v3/repos{repository}"),
         _ => format!("{origin}{root}/api/v1/repos{repository}"),
@@ -199,7 +210,11 @@ mod tests {
         };
         let request = build(
             &endpoint,
-            "home",
+            &Sender {
+                name: "home".to_owned(),
+                link: Some("https://nico.example/ui".to_owned()),
+                reference: Some("main".to_owned()),
+            },
             &Message::of(Kind::Status(CommitState::Failure), &notice),
         )?;
         let body = serde_json::from_str(request.body()).unwrap();
@@ -209,6 +224,13 @@ mod tests {
     #[test]
     fn a_status_fits_its_forge() {
         for (kind, address, api, state, length) in [
+            (
+                Github,
+                "https://acme.ghe.com/o/r",
+                "https://api.acme.ghe.com/repos/o/r",
+                "failure",
+                140,
+            ),
             (
                 Github,
                 "https://github.com/o/r.git",
@@ -239,6 +261,7 @@ mod tests {
             ),
         ] {
             let (request, body) = request(kind, address, "token").unwrap();
+            assert_eq!(body["ref"] == "main", kind == Gitlab);
             assert_eq!(
                 (request.uri().to_string(), &body["state"]),
                 (format!("{api}/statuses/c0"), &json!(state))
@@ -258,7 +281,8 @@ mod tests {
             !text.contains('<') && !text.contains("@e") && text.chars().count() <= 2000,
             "{text}"
         );
-        let (ntfy, _) = request(Ntfy, "https://push.example/topic", "").unwrap();
+        let (ntfy, body) = request(Ntfy, "https://push.example/topic", "").unwrap();
+        assert_eq!(body["click"], "https://nico.example/ui");
         assert!(ntfy.body().len() < 4096);
         assert_eq!([slack.headers().len(), ntfy.headers().len()], [1, 1]);
     }

@@ -16,6 +16,8 @@ pub(crate) struct Failure {
     pub(crate) cause: String,
     /// The least time until the next attempt; `None` if the message itself is refused.
     pub(crate) retry_after: Option<Duration>,
+    /// Whether any other message would fail too.
+    pub(crate) affects_all: bool,
 }
 
 impl From<String> for Failure {
@@ -23,6 +25,7 @@ impl From<String> for Failure {
         Self {
             cause,
             retry_after: Some(Duration::ZERO),
+            affects_all: true,
         }
     }
 }
@@ -53,6 +56,8 @@ pub(crate) fn judge(
     );
     let seconds = requested_wait(response, now).unwrap_or(if status == 429 { 60 } else { 0 });
     Err(Failure {
+        affects_all: seconds > 0
+            || matches!(status.as_u16(), 300..=399 | 401 | 408 | 429 | 502..=504),
         cause: format!("{status}: {detail}")
             .trim_end_matches([':', ' '])
             .to_owned(),

@@ -11,9 +11,10 @@ use nico_api::KubernetesCluster;
 use crate::outbox::Outbox;
 use crate::topics::test_key;
 
+pub(crate) const MANAGER: &str = "nico-notification-controller";
 const KEY: &str = "outbox.json";
 
-fn name(cluster: &KubernetesCluster) -> String {
+pub(crate) fn name(cluster: &KubernetesCluster) -> String {
     format!("nico-outbox-{}", cluster.uid().unwrap_or_default())
 }
 
@@ -22,9 +23,10 @@ pub(crate) async fn load(
     cluster: &KubernetesCluster,
 ) -> kube::Result<Outbox> {
     let secret = secrets.get_opt(&name(cluster)).await?;
-    Ok(secret
-        .and_then(|it| serde_json::from_slice(&it.data?.get(KEY)?.0).ok())
-        .unwrap_or_default())
+    match secret.and_then(|it| it.data?.remove(KEY)) {
+        Some(content) => serde_json::from_slice(&content.0).map_err(kube::Error::SerdeError),
+        None => Ok(Outbox::default()),
+    }
 }
 
 pub(crate) async fn save(
@@ -42,7 +44,7 @@ pub(crate) async fn save(
         data: Some([(KEY.to_owned(), content)].into()),
         ..Secret::default()
     };
-    let parameters = PatchParams::apply("nico-notification-controller").force();
+    let parameters = PatchParams::apply(MANAGER).force();
     secrets
         .patch(&name(cluster), &parameters, &Patch::Apply(secret))
         .await

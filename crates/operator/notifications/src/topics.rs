@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 
 use kube::ResourceExt;
 use nico_api::explanation::{Level, Notice};
+use nico_api::git_sync::Severity;
 use nico_api::kubernetes_cluster::conditions::{BACKED_UP, READY};
 use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult};
-use nico_api::reason::{ClusterReason, SyncReason};
+use nico_api::reason::{BlockerClass, ClusterReason, SyncReason};
 use nico_api::remediation::Record;
 use nico_api::{GitSync, KubernetesCluster, Machine, condition, labels};
+use nico_clusters::report::machine_state::MachineState;
 use nico_clusters::report::status::ClusterReport;
 
 use crate::message::{CommitState, Kind, Message};
@@ -23,6 +25,11 @@ const NO_PROGRESS: i64 = 3600;
 /// The key of an outage. That of a host is its name, and no other key is a valid name.
 pub(crate) const OUTAGE: &str = "(outage)";
 
+const PROVIDER_FAILED: &str = "NotificationFailed";
+
+/// Starts the key of a provider that fails.
+pub(crate) const PROVIDER: &str = "provider:";
+
 /// A state that is reported once.
 #[derive(Clone, Debug)]
 pub(crate) struct Topic {
@@ -32,6 +39,8 @@ pub(crate) struct Topic {
     pub(crate) delay: i64,
     /// Whether the state is over. It is then no news to a new outbox, and a stored message may have a better text.
     pub(crate) is_past: bool,
+    /// Whether a change by NICO accounts for the state.
+    pub(crate) is_planned: bool,
 }
 
 /// All topics of a cluster at one moment.
@@ -44,6 +53,10 @@ pub(crate) struct Topics {
     pub(crate) members: BTreeSet<String>,
     /// The sentence about whether the cluster serves.
     pub(crate) service: String,
+    /// Whether every node runs the latest commit, which ends the problems of all earlier ones.
+    pub(crate) is_deployed: bool,
+    /// Whether an outage, a stop or a restore may hide the notices of other problems.
+    pub(crate) is_incomplete: bool,
 }
 
 impl Topics {
@@ -60,7 +73,7 @@ impl Topics {
             .control_plane
             .iter()
             .chain(&status.data_plane)
-            .filter(|_| !report.silent);
+            .filter(|_| serves(report));
         let mut topics = Self {
             current: vec![],
             up: planes.flat_map(|it| it.ready_machines.clone()).collect(),
@@ -70,6 +83,12 @@ impl Topics {
                 .chain([OUTAGE.to_owned()])
                 .collect(),
             service: explanation.service.clone(),
+            is_deployed: status
+                .history
+                .first()
+                .is_some_and(|it| it.result == HistoryResult::Succeeded)
+                && sync.is_none_or(|it| it.summary().severity != Severity::Error),
+            is_incomplete: !serves(report) || cluster.stop().is_some() || status.restore.is_some(),
         };
         if !topics.up.is_empty() {
             topics.up.insert(OUTAGE.to_owned());
@@ -110,17 +129,19 @@ impl Topics {
             .history
             .first()
             .filter(|it| it.result == HistoryResult::Failed);
-        for notice in explanation
-            .problems()
-            .filter(|it| failed.is_none_or(|failed| it.commit.as_ref() != Some(failed.name())))
-        {
+        for notice in explanation.problems().filter(|it| {
+            is_down(it) || failed.is_none_or(|failed| it.commit.as_ref() != Some(failed.name()))
+        }) {
             topics.add_problem(notice, report);
         }
-        if let Some(rollout) = report
-            .rollout
-            .as_ref()
-            .filter(|_| explanation.notices.is_empty())
-        {
+        topics.judge_outage(report);
+        topics.add_providers(cluster, report);
+        if let Some(rollout) = report.rollout.as_ref().filter(|_| {
+            explanation
+                .notices
+                .iter()
+                .all(|it| it.reason == PROVIDER_FAILED)
+        }) {
             let notice = Notice {
                 level: Level::Warning,
                 cause: explanation.activity.clone(),
@@ -176,6 +197,7 @@ impl Topics {
             message: Message::of(kind, notice),
             delay,
             is_past: false,
+            is_planned: false,
         })
     }
 
@@ -262,16 +284,28 @@ impl Topics {
 
     fn add_problem(&mut self, notice: &Notice, report: &ClusterReport) {
         let (kind, delay) = match (ClusterReason::parse(&notice.reason), notice.level) {
-            (Some(ClusterReason::NodesNotReady), _) => {
+            (Some(ClusterReason::NodesNotReady), _) if serves(report) => {
                 for machine in &notice.machines {
                     self.add(machine.clone(), Kind::HostDown, notice, DOWN);
                 }
                 return;
             }
-            (Some(ClusterReason::ClusterUnreachable | ClusterReason::EtcdQuorumLost), _) => {
+            (Some(ClusterReason::NodesNotReady | ClusterReason::EtcdDegraded), _)
+                if !serves(report) =>
+            {
+                let notice = Notice {
+                    level: Level::Error,
+                    what: format!("the API is down: {}", notice.what),
+                    ..notice.clone()
+                };
+                self.add(OUTAGE.to_owned(), Kind::ClusterDown, &notice, DOWN);
+                return;
+            }
+            _ if is_down(notice) => {
                 self.add(OUTAGE.to_owned(), Kind::ClusterDown, notice, DOWN);
                 return;
             }
+            _ if notice.reason == PROVIDER_FAILED => return,
             _ if notice.reason == SyncReason::ErasureNotApproved.as_str() => return,
             (
                 Some(
@@ -293,6 +327,51 @@ impl Topics {
             .clone()
             .unwrap_or_else(|| notice.machines.join(" "));
         self.add(format!("{} {subject}", notice.reason), kind, notice, delay);
+    }
+
+    /// An outage speaks for its hosts. It is planned if NICO restarts a member that etcd cannot spare.
+    fn judge_outage(&mut self, report: &ClusterReport) {
+        if self.current.iter().any(|it| it.key == OUTAGE) {
+            self.current.retain(|it| it.message.event != Kind::HostDown);
+        }
+        let updating = report
+            .members()
+            .filter(|it| it.state == MachineState::Changing)
+            .map(|it| &it.name);
+        let restarting = report
+            .blockers
+            .iter()
+            .filter(|it| BlockerClass::of(&it.reason) == BlockerClass::Restarting);
+        let changing = BTreeSet::from_iter(updating.chain(restarting.flat_map(|it| &it.machine)));
+        let servers = &report.control_plane.machines;
+        let costs_quorum =
+            servers.len() < 3 && servers.iter().any(|it| changing.contains(&it.name));
+        for topic in &mut self.current {
+            topic.is_planned = match topic.message.event {
+                Kind::ClusterDown => costs_quorum,
+                Kind::HostDown => changing.contains(&topic.key),
+                _ => false,
+            };
+        }
+    }
+
+    /// The notices about providers are in the order of the spec.
+    fn add_providers(&mut self, cluster: &KubernetesCluster, report: &ClusterReport) {
+        let names = cluster.spec.notifications.iter().map(|it| &it.name);
+        let failing = names.filter(|name| {
+            cluster
+                .status
+                .iter()
+                .any(|it| it.failing_providers.contains_key(*name))
+        });
+        for (name, notice) in failing.zip(
+            report
+                .explanation
+                .problems()
+                .filter(|it| it.reason == PROVIDER_FAILED),
+        ) {
+            self.add(format!("{PROVIDER}{name}"), Kind::Problem, notice, WARNING);
+        }
     }
 
     /// A commit that the sync holds back never enters the cluster's history.
@@ -330,6 +409,26 @@ impl Topics {
         }
         Some(())
     }
+}
+
+/// Nodes still look ready in the first minute without a quorum.
+fn serves(report: &ClusterReport) -> bool {
+    let has_leader = report
+        .etcd
+        .iter()
+        .all(|it| it.members.is_empty() || it.members.iter().any(|it| it.healthy));
+    !report.silent && report.control_plane.ready_nodes > 0 && has_leader
+}
+
+fn is_down(notice: &Notice) -> bool {
+    matches!(
+        ClusterReason::parse(&notice.reason),
+        Some(
+            ClusterReason::NodesNotReady
+                | ClusterReason::ClusterUnreachable
+                | ClusterReason::EtcdQuorumLost
+        )
+    )
 }
 
 pub(crate) fn test_key(id: &str) -> String {

@@ -1,12 +1,36 @@
 //! Logs: structured, on standard error, filtered by `RUST_LOG`.
 
+use std::collections::VecDeque;
 use std::io::{self, IsTerminal, Write};
+use std::sync::{Mutex, PoisonError};
 
 use nico_terminal::text::is_bidi_control;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::{SubscriberInitExt, TryInitError};
+
+/// The URL path at which the NICO server gives its [`recent`] log to an administrator.
+pub const LOG_PATH: &str = "/nico/log";
+
+const MAX_RECENT_BYTES: usize = 256 << 10;
+
+static RECENT: Mutex<VecDeque<u8>> = Mutex::new(VecDeque::new());
+
+/// Returns the end of this process's log.
+pub fn recent() -> String {
+    let mut bytes = RECENT.lock().unwrap_or_else(PoisonError::into_inner);
+    String::from_utf8_lossy(bytes.make_contiguous()).into_owned()
+}
+
+/// Drops whole lines only, because a part of a secret could not be redacted.
+fn remember(record: &[u8]) {
+    let mut bytes = RECENT.lock().unwrap_or_else(PoisonError::into_inner);
+    bytes.extend(record);
+    while bytes.len() > MAX_RECENT_BYTES {
+        while bytes.pop_front().is_some_and(|it| it != b'\n') {}
+    }
+}
 
 /// The format of log lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -55,6 +79,7 @@ impl<W: Write> Write for Escaping<W> {
                 false => escaped.push(character),
             }
         }
+        remember(escaped.as_bytes());
         self.0.write_all(escaped.as_bytes())?;
         Ok(record.len())
     }

@@ -287,7 +287,9 @@ fn refuse<T>(field: &str, problem: impl Into<String>) -> Result<T, Refusal> {
     Err((field.to_owned(), problem.into()))
 }
 
-/// Removes null values, the status, and the metadata that Git cannot set.
+const MAX_EMPTY_FIELDS: usize = 20;
+
+/// Removes null values, the status, and the metadata that Git cannot set. An annotation records the nulls of the spec.
 fn clean(object: &mut Value, kind: Kind) {
     let string_maps = [
         "/metadata/labels",
@@ -309,16 +311,37 @@ fn clean(object: &mut Value, kind: Kind) {
         object["metadata"][field] = Value::Null;
     }
     object["status"] = Value::Null;
-    remove_nulls(object);
+    let mut empty = vec![];
+    remove_nulls(object, "", &mut empty);
+    let empty = Vec::from_iter(
+        empty
+            .iter()
+            .filter_map(|it| it.strip_prefix(".spec."))
+            .take(MAX_EMPTY_FIELDS),
+    );
+    if !empty.is_empty()
+        && object["metadata"]
+            .get("annotations")
+            .is_none_or(Value::is_object)
+    {
+        object["metadata"]["annotations"][labels::SYNCED_FIELDS] =
+            json!({"empty": empty}).to_string().into();
+    }
 }
 
-fn remove_nulls(value: &mut Value) {
+fn remove_nulls(value: &mut Value, path: &str, removed: &mut Vec<String>) {
     match value {
-        Value::Object(fields) => {
-            fields.retain(|_, field| !field.is_null());
-            fields.values_mut().for_each(remove_nulls);
+        Value::Object(fields) => fields.retain(|name, field| {
+            let path = format!("{path}.{name}");
+            remove_nulls(field, &path, removed);
+            removed.extend(field.is_null().then_some(path));
+            !field.is_null()
+        }),
+        Value::Array(items) => {
+            for (index, item) in items.iter_mut().enumerate() {
+                remove_nulls(item, &format!("{path}[{index}]"), removed);
+            }
         }
-        Value::Array(items) => items.iter_mut().for_each(remove_nulls),
         _ => {}
     }
 }

@@ -27,6 +27,9 @@ struct SyncedFields {
     /// The keys of a Secret.
     data: Vec<String>,
     paused: bool,
+    /// The fields of the spec that Git has without a value. They are dropped, and the status warns about some.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    empty: Vec<String>,
 }
 
 /// Returns the write that turns `live` into `desired`, or `None` if they are equal.
@@ -36,7 +39,13 @@ pub(crate) fn write(kind: Kind, desired: &Value, live: Option<&Value>) -> Option
         names.sort();
         names
     };
+    let record = |object: &Value| -> SyncedFields {
+        let text = object["metadata"]["annotations"][labels::SYNCED_FIELDS].as_str();
+        text.and_then(|it| serde_json::from_str(it).ok())
+            .unwrap_or_default()
+    };
     let synced = SyncedFields {
+        empty: record(desired).empty,
         labels: names(&desired["metadata"]["labels"]),
         annotations: names(&desired["metadata"]["annotations"]),
         data: names(&desired["data"]),
@@ -49,10 +58,7 @@ pub(crate) fn write(kind: Kind, desired: &Value, live: Option<&Value>) -> Option
     let Some(live) = live else {
         return Some(Write::Create(desired));
     };
-    let before = live["metadata"]["annotations"][labels::SYNCED_FIELDS].as_str();
-    let mut before: SyncedFields = before
-        .and_then(|it| serde_json::from_str(it).ok())
-        .unwrap_or_default();
+    let mut before = record(live);
     before.annotations.push(labels::SYNCED_COMMIT.to_owned());
     // This annotation protects an installed system, so removing it from Git does not remove it from the Machine.
     before

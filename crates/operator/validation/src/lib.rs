@@ -3,7 +3,9 @@
 //! - `schema`: the types, patterns and choices of the CRDs, with advice in place of a regular expression
 //! - `nodes`: the labels, annotations and taints of a Node; `power`: a Machine's power control
 //! - `values`: the rules that a CRD cannot express
+//! - `ineffective`: the warnings for values that are accepted, and then do nothing
 
+mod ineffective;
 mod nodes;
 mod power;
 mod schema;
@@ -14,11 +16,16 @@ mod values;
 use nico_api::KubernetesCluster;
 use serde_json::Value;
 
+pub use ineffective::{ineffective_fields, ineffective_settings};
+
 /// Finds the values in one of NICO's resources that can never work. Returns the path of each field, and a description of
 /// its problem that starts with that path.
 pub fn invalid_fields(object: &Value) -> Vec<(String, String)> {
     if is_foreign(object) {
         return vec![];
+    }
+    if let Some(problem) = schema::exceeded_limit(object) {
+        return vec![problem];
     }
     let mut problems = values::invalid(object);
     for (field, problem) in schema::invalid(object) {

@@ -4,6 +4,8 @@ use nico_api::machine::NodeSettings;
 use nico_objects::names::{label_value, qualified};
 use serde_json::Value;
 
+use crate::schema::shown;
+
 pub(crate) fn invalid(spec: &Value) -> Vec<(String, String)> {
     let node: NodeSettings = serde_json::from_value(spec["node"].clone()).unwrap_or_default();
     let mut problems = vec![];
@@ -18,7 +20,11 @@ pub(crate) fn invalid(spec: &Value) -> Vec<(String, String)> {
         problems.extend(causes.next().map(|it| {
             (
                 field.to_owned(),
-                format!("{field} cannot have {key:?}: {it}"),
+                format!(
+                    "{field} cannot have {}: {}",
+                    shown(&key.into()),
+                    without_pattern(&it)
+                ),
             )
         }));
     };
@@ -48,6 +54,13 @@ pub(crate) fn invalid(spec: &Value) -> Vec<(String, String)> {
         );
     }
     problems
+}
+
+fn without_pattern(cause: &str) -> String {
+    match cause.split_once(", regex used for validation") {
+        Some((words, _)) => format!("{})", words.replace("  ", " ")),
+        None => cause.to_owned(),
+    }
 }
 
 #[cfg(test)]

@@ -26,8 +26,9 @@ const MAX_CHOICES: usize = 7;
 
 enum Schema {
     Object(BTreeMap<String, Self>),
-    Map(Box<Self>),
-    List(Box<Self>),
+    /// Holds the schema of the values, and their maximum number.
+    Map(Box<Self>, u64),
+    List(Box<Self>, u64),
     Duration(Regex),
     Pattern(Regex, &'static str),
     Choice(Vec<String>),
@@ -45,9 +46,17 @@ pub(crate) fn invalid(object: &Value) -> Vec<(String, String)> {
     problems
 }
 
+/// Finds a list or a map that is too long for its items to be checked.
+pub(crate) fn exceeded_limit(object: &Value) -> Option<(String, String)> {
+    SPECS
+        .get(object["kind"].as_str()?)?
+        .exceeded_limit(&object["spec"], "spec")
+}
+
 impl Schema {
     fn of(field: &str, schema: &Value) -> Self {
         let part = |name| Box::new(Self::of(field, &schema[name]));
+        let limit = |name: &str| schema[name].as_u64().unwrap_or(u64::MAX);
         let regex = |pattern| Regex::new(pattern).expect("NICO's own patterns are valid");
         match (
             schema["type"].as_str(),
@@ -67,7 +76,7 @@ impl Schema {
                     .collect(),
             ),
             (Some("object"), ..) if schema["additionalProperties"].is_object() => {
-                Self::Map(part("additionalProperties"))
+                Self::Map(part("additionalProperties"), limit("maxProperties"))
             }
             (Some("object"), ..) => {
                 let fields = schema["properties"].as_object().into_iter().flatten();
@@ -77,7 +86,7 @@ impl Schema {
                         .collect(),
                 )
             }
-            (Some("array"), ..) => Self::List(part("items")),
+            (Some("array"), ..) => Self::List(part("items"), limit("maxItems")),
             (Some("string"), ..) => Self::Text,
             (Some("integer"), ..) => Self::Integer,
             (Some("boolean"), ..) => Self::Boolean,
@@ -85,20 +94,55 @@ impl Schema {
         }
     }
 
+    fn exceeded_limit(&self, value: &Value, path: &str) -> Option<(String, String)> {
+        let (length, limit) = match (self, value) {
+            (Self::Object(schemas), _) => {
+                return schemas.iter().find_map(|(name, it)| {
+                    it.exceeded_limit(value.get(name)?, &format!("{path}.{name}"))
+                });
+            }
+            (Self::List(_, limit), Value::Array(items)) => (items.len(), limit),
+            (Self::Map(_, limit), Value::Object(entries)) => (entries.len(), limit),
+            _ => return None,
+        };
+        (length as u64 > *limit).then(|| {
+            (
+                path.to_owned(),
+                format!("{path} is too long: it has {length} items, and the limit is {limit}"),
+            )
+        })
+    }
+
     fn check(&self, value: &Value, path: &str, problems: &mut Vec<(String, String)>) {
         match (self, value) {
             (Self::Object(schemas), Value::Object(fields)) => {
                 for (name, field) in fields {
+                    let meant = schemas
+                        .keys()
+                        .find(|it| *it != name && it.eq_ignore_ascii_case(name));
+                    problems.extend(meant.map(|it| {
+                        (
+                            format!("{path}.{name}"),
+                            format!("{path}.{name} is an unknown field; write {it}"),
+                        )
+                    }));
                     let schema = schemas.get(name).unwrap_or(&Self::Any);
                     schema.check(field, &format!("{path}.{name}"), problems);
                 }
             }
-            (Self::Map(schema), Value::Object(entries)) => {
+            (Self::Map(schema, _), Value::Object(entries)) => {
                 for (key, entry) in entries {
-                    schema.check(entry, &format!("{path}.{}", printable(key)), problems);
+                    let path = format!("{path}.{}", printable(key));
+                    if entry.is_null() {
+                        problems.push((
+                            path.clone(),
+                            format!("{path} is null; write \"\" for an empty value"),
+                        ));
+                    }
+                    schema.check(entry, &path, problems);
                 }
             }
-            (Self::List(schema), Value::Array(items)) => {
+            (Self::List(schema, _), Value::Array(items)) => {
                 for (index, item) in items.iter().enumerate() {
                     schema.check(item, &format!("{path}[{index}]"), problems);
                 }
@@ -151,8 +195,13 @@ impl Schema {
             (Self::Text, _) => "write a string, in quotes",
             (Self::Integer, _) => "write a whole number, without quotes",
             (Self::Boolean, _) => "write true or false, without quotes",
-            (Self::List(_), _) => "write a list, such as [a, b]",
-            (Self::Object(_) | Self::Map(_), _) => "write a map, such as {key: value}",
+            (Self::List(..), _) => "write a list, such as [a, b]",
+            (Self::Object(fields), _) if fields.contains_key("effect") => {
+                "write a map, such as {key: gpu, value: \"true\", effect: NoSchedule}"
+            }
+            (Self::Object(_), Value::Bool(true)) => "write a map, or {} for the defaults",
+            (Self::Object(_), Value::Bool(false)) => "write a map, or leave the field out",
+            (Self::Object(_) | Self::Map(..), _) => "write a map, such as {key: value}",
         };
         Some(advice.to_owned())
     }

@@ -90,6 +90,36 @@ fn each_refusal_says_what_to_write() {
 }
 
 #[test]
+fn a_machine_is_refused_in_words_and_by_its_limits_first() {
+    let taints = vec![json!({"key": "a", "effect": "NoSchedule"}); 8000];
+    for (spec, ending) in [
+        (
+            json!({"node": {"taints": taints}}),
+            "it has 8000 items, and the limit is 64",
+        ),
+        (
+            json!({"node": {"taints": ["k=v:NoSchedule"]}}),
+            "effect: NoSchedule}",
+        ),
+        (
+            json!({"node": {"labels": {"gpu": null}}}),
+            "for an empty value",
+        ),
+        (json!({"node": {"labels": {"a": "b c"}}}), "or '12345')"),
+        (
+            json!({"power": {"http": {"onUrl": "http://plug"}}}),
+            "write onURL",
+        ),
+    ] {
+        let problems = invalid_fields(&json!({"kind": "Machine", "spec": spec}));
+        assert!(
+            problems.len() == 1 && problems[0].1.ends_with(ending),
+            "{problems:?}"
+        );
+    }
+}
+
+#[test]
 fn only_a_confirmation_for_this_object_lifts_the_protection() {
     assert_eq!(deletion_refusal(&cluster(json!({}))), None);
     let mut protected = cluster(json!({"deletionProtection": true, "backup": "unreadable"}));

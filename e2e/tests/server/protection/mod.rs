@@ -3,3 +3,4 @@
 mod home;
 mod lost_server;
 mod mistakes;
+mod web_ui;

@@ -31,6 +31,20 @@ pub struct HistoryEntry {
     /// Highest Kubernetes version on the control plane nodes when the deployment finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kubernetes_version: Option<String>,
+    /// The last failure of the deployment. It stays after a successful retry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<HistoryFailure>,
+}
+
+/// The failure of a deployment.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct HistoryFailure {
+    /// Name of the Machine.
+    pub machine: String,
+    /// The step that failed.
+    pub step: crate::node_change::FailedStep,
+    /// The error message, without logs.
+    pub message: String,
 }
 
 impl HistoryEntry {

@@ -16,6 +16,7 @@ mod stop;
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
+use kube::core::{Selector, SelectorExt};
 
 use crate::labels;
 pub use causes::{
@@ -25,7 +26,7 @@ pub use causes::{
 pub use drain::{Drain, DrainTimeoutPolicy, HarmlessChanges, PodSelection};
 pub use gates::{Gate, GateJob, GateObjects};
 pub use groups::WorkerGroup;
-pub use history::{HistoryEntry, HistoryResult, Rollback, SourceStatus};
+pub use history::{HistoryEntry, HistoryFailure, HistoryResult, Rollback, SourceStatus};
 pub use maintenance::{Day, Maintenance, MaintenanceScope, Override, Window};
 pub use notifications::{Provider, ProviderType};
 pub use pod_tests::{PodTest, PodTests};
@@ -47,6 +48,15 @@ impl KubernetesCluster {
         machine
             .label(self.spec.failure_domain_label.as_ref()?)
             .filter(|it| !it.is_empty())
+    }
+
+    /// The group of a worker, with its index in `rollout.workerGroups`.
+    pub fn worker_group(&self, worker: &crate::Machine) -> Option<(usize, &WorkerGroup)> {
+        let mut groups = self.spec.rollout.as_ref()?.worker_groups.iter().enumerate();
+        groups.find(|(_, group)| {
+            Selector::try_from(group.machine_selector.clone())
+                .is_ok_and(|it| it.matches(worker.labels()))
+        })
     }
 
     /// The override in the annotation [`labels::OVERRIDE`], unless it has ended.

@@ -20,6 +20,9 @@ pub struct PendingRemoval {
     pub volumes: Vec<String>,
     /// The reason why the removal needs an approval.
     pub message: String,
+    /// Whether the machine still serves.
+    #[serde(default)]
+    pub ready: bool,
 }
 
 impl KubernetesCluster {

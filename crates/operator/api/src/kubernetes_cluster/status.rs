@@ -100,6 +100,12 @@ pub struct KubernetesClusterStatus {
     /// `NoExecute` taints that wait for `nico approve`, each as `MACHINE/KEY:NoExecute`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pending_taints: Vec<String>,
+    /// The error of the workload cluster for each Machine whose `spec.node` it refuses.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub refused_node_edits: BTreeMap<String, String>,
+    /// The error of each provider in `spec.notifications` that does not work.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub failing_providers: BTreeMap<String, String>,
     /// Staged changes of settings that cannot be changed node by node. No update starts until they are approved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub critical_settings: Option<CriticalSettings>,

@@ -33,6 +33,19 @@ pub struct Unreadable {
     pub cause: String,
 }
 
+impl Unreadable {
+    /// The error of an annotation that is set, and is not the JSON of a `T`.
+    pub fn of<T: serde::de::DeserializeOwned>(
+        annotations: &Annotations,
+        annotation: &'static str,
+    ) -> Option<Self> {
+        let cause = serde_json::from_str::<T>(annotations.get(annotation)?)
+            .err()?
+            .to_string();
+        Some(Self { annotation, cause })
+    }
+}
+
 /// Parses annotations, and keeps the first error.
 struct Reader<'a> {
     annotations: &'a Annotations,

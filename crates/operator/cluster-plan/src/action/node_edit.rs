@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use nico_api::labels::{MANAGED_SETTINGS, UNINITIALIZED};
 use nico_api::machine::{NodeSettings, Taint, TaintEffect};
+use nico_api::node_change::Unreadable;
 use serde::{Deserialize, Serialize};
 
 /// The keys to set, and with `None` those to remove.
@@ -34,9 +35,11 @@ impl NodeEdit {
     /// taints as they are, because the new one may replace another.
     pub(crate) fn between(actual: &NodeSettings, declared: &NodeSettings, may_evict: bool) -> Self {
         let record = actual.annotations.get(MANAGED_SETTINGS);
-        let before: Managed = record
-            .and_then(|it| serde_json::from_str(it).ok())
-            .unwrap_or_default();
+        // A new record would forget the keys that NICO has to remove one day.
+        let Ok(before) = record.map_or(Ok(Managed::default()), |it| serde_json::from_str(it))
+        else {
+            return Self::default();
+        };
         let mut managed = before.clone();
         let mut edit = Self {
             labels: changes(&actual.labels, &declared.labels, &mut managed.labels),
@@ -59,6 +62,11 @@ impl NodeEdit {
             edit.annotations.insert(MANAGED_SETTINGS.to_owned(), record);
         }
         edit
+    }
+
+    /// The error in the record of the keys that NICO manages on a Node.
+    pub(crate) fn unreadable(actual: &NodeSettings) -> Option<Unreadable> {
+        Unreadable::of::<Managed>(&actual.annotations, MANAGED_SETTINGS)
     }
 
     /// Whether the edit removes the startup taint, which has kept Pods away so far.

@@ -137,6 +137,11 @@ pub const DESCRIPTIONS: &[Metric] = &[
         "the machines of a cluster from `nico stop` until it is back, otherwise 0",
     ),
     Metric::gauge(
+        "nico_notification_provider_failing",
+        &["namespace", "cluster", "provider"],
+        "1 if notifications do not reach the provider, otherwise 0",
+    ),
+    Metric::gauge(
         "nico_operator_info",
         &["version"],
         "always 1; the label is the version of the operator",

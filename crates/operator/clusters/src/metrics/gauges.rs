@@ -128,6 +128,7 @@ impl Collector for Clusters {
         let quotas: Family<Vec<(String, String)>, Gauge> = Family::default();
         let expiries: Family<Vec<(String, String)>, Gauge> = Family::default();
         let stopped: Family<Vec<(String, String)>, Gauge> = Family::default();
+        let providers: Family<Vec<(String, String)>, Gauge> = Family::default();
         let backup_times: Family<Vec<(String, String)>, Gauge> = Family::default();
         let backup_problems: Family<Vec<(String, String)>, Gauge> = Family::default();
         for cluster in &clusters {
@@ -154,6 +155,11 @@ impl Collector for Clusters {
                 } else {
                     0
                 });
+            for provider in cluster.0.iter().flat_map(|it| &it.spec.notifications) {
+                providers
+                    .get_or_create(&labels(&[("provider", &provider.name)]))
+                    .set(status.failing_providers.contains_key(&provider.name).into());
+            }
             if let Some(first) = &status.certificate {
                 expiries
                     .get_or_create(&labels(&[]))
@@ -204,6 +210,13 @@ impl Collector for Clusters {
             "nico_cluster_stopped_machines",
             help,
             &stopped,
+        )?;
+        let help = "Whether notifications do not reach a provider";
+        encode(
+            &mut encoder,
+            "nico_notification_provider_failing",
+            help,
+            &providers,
         )?;
         let help = "Number of etcd members in a cluster";
         encode(&mut encoder, "nico_cluster_etcd_members", help, &members)?;

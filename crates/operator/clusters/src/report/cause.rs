@@ -85,7 +85,7 @@ impl Cause {
     }
 
     /// Adds the words of the failed program in its `log` to the headline, and returns the lines around them.
-    pub(super) fn quote(&mut self, log: &str, is_build: bool) -> Vec<String> {
+    pub(crate) fn quote(&mut self, log: &str, is_build: bool) -> Vec<String> {
         let (words, lines) = match is_build {
             true => of_builder(log),
             false => of_units(log),
@@ -133,7 +133,10 @@ fn of_units(log: &str) -> (Option<&str>, Vec<&str>) {
     let error = said
         .take(6)
         .find(|it| is_error(it) && !it.starts_with("warning:"));
-    let words = error.or(first_words).copied();
+    let fatal = lines
+        .iter()
+        .find(|it| it.starts_with("Error: ") || it.contains("level=fatal"));
+    let words = fatal.or(error).or(first_words).copied();
     (words.or_else(|| log.lines().find(|it| is_error(it))), lines)
 }
 

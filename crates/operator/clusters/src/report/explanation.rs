@@ -13,6 +13,7 @@ mod pods;
 mod power;
 mod protection;
 mod ranking;
+mod refusals;
 mod remediation;
 mod requests;
 mod restarts;

@@ -1,12 +1,17 @@
 //! The report of `nico history`. Performs no I/O.
 
 use k8s_openapi::jiff::Timestamp;
-use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult, Rollback};
+use kube::ResourceExt;
+use nico_api::KubernetesCluster;
+use nico_api::kubernetes_cluster::{HistoryEntry, HistoryFailure, HistoryResult, Rollback};
 use nico_terminal::text::printable;
 use nico_terminal::tree::{Branch, Line, Span, Tone, list, set};
 use serde::Serialize;
 
+use super::cause::Cause;
+use super::snapshot::Snapshot;
 use super::text::{self, age, short};
+use crate::causes;
 
 /// The output of `nico history`.
 #[derive(Clone, Debug, Serialize)]
@@ -36,6 +41,45 @@ pub struct Entry {
     /// First line of the commit message, if known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub subject: Option<String>,
+    /// The last failure in one line, with the program's own error for a user who may read Secrets.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
+}
+
+/// Describes the last failure of a deployment in one line.
+pub fn cause(
+    snapshot: &Snapshot,
+    cluster: &KubernetesCluster,
+    entry: &HistoryEntry,
+) -> Option<String> {
+    let HistoryFailure {
+        machine,
+        step,
+        message,
+    } = entry.failure.as_ref()?;
+    let cause = Cause::of(message);
+    let secret = snapshot.logs.get(
+        &cluster.namespace().unwrap_or_default(),
+        &causes::secret_name(cluster),
+    );
+    let quote = secret.and_then(|it| str::from_utf8(&it.data.as_ref()?.get(entry.name())?.0).ok());
+    // A retry may have failed in another way.
+    let text = quote
+        .filter(|it| it.starts_with(cause.headline.trim_end_matches('.')))
+        .unwrap_or(&cause.headline);
+    let location = cause
+        .location
+        .as_ref()
+        .map(|it| format!(" ({it})"))
+        .unwrap_or_default();
+    let time = if entry.result == HistoryResult::Failed {
+        ""
+    } else {
+        "before a retry, "
+    };
+    Some(printable(&format!(
+        "{time}{machine} failed at step {step}: {text}{location}"
+    )))
 }
 
 /// Returns the display style of a result.
@@ -107,7 +151,10 @@ impl Entry {
                 duration.as_str().into(),
                 entry.kubernetes_version.as_deref().unwrap_or("-").into(),
             ],
-            notes: notes.map(|note| Span::new(Tone::Faint, note)).collect(),
+            notes: notes
+                .map(|note| Span::new(Tone::Faint, note))
+                .chain(self.cause.iter().map(|it| Span::new(Tone::Plain, it)))
+                .collect(),
             branches: vec![],
         }
     }

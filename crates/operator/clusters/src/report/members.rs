@@ -7,6 +7,7 @@ use kube::{Resource, ResourceExt};
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, Plane, PlaneStatus};
 use nico_api::reason::ConfigurationReason;
 use nico_api::{KubernetesCluster, Machine, NixosConfiguration, labels};
+use nico_terminal::text::printable;
 
 use super::activity;
 use super::machine_state::{self, MachineInputs};
@@ -46,6 +47,13 @@ impl<'a> ClusterInputs<'a> {
                 .collect(),
             ready: planes
                 .flat_map(|it| &it.ready_machines)
+                .chain(
+                    status
+                        .pending_removals
+                        .iter()
+                        .filter(|it| it.ready)
+                        .map(|it| &it.machine),
+                )
                 .map(String::as_str)
                 .collect(),
             attempt: attempt::current(cluster),
@@ -69,7 +77,7 @@ impl<'a> ClusterInputs<'a> {
         };
         let known = BTreeSet::from_iter(selected);
         pending.retain(|name| !known.contains(name));
-        PlaneReport {
+        let mut report = PlaneReport {
             ready: counts.ready,
             ready_nodes: counts.ready_nodes.unwrap_or(counts.ready),
             updated: counts.updated,
@@ -86,7 +94,43 @@ impl<'a> ClusterInputs<'a> {
                     machine
                 })
                 .collect(),
+        };
+        self.add_unapproved(role, &mut report);
+        report
+    }
+
+    /// A machine is a member like any other until its removal is approved.
+    fn add_unapproved(&self, role: Role, report: &mut PlaneReport) {
+        for removal in &self.status.pending_removals {
+            let name = &removal.machine;
+            let has_role =
+                self.object(name).and_then(|it| it.label(labels::ROLE)) == Some(&role.to_string());
+            if has_role && report.machines.iter().all(|it| it.name != *name) {
+                report.machines.push(self.machine(name, true));
+                report.total += 1;
+                report.updated += 1;
+                report.ready += i32::from(removal.ready);
+                report.ready_nodes += i32::from(removal.ready);
+            }
         }
+    }
+
+    fn object(&self, name: &str) -> Option<&'a Machine> {
+        self.snapshot
+            .machines
+            .get(&self.cluster.namespace().unwrap_or_default(), name)
+    }
+
+    /// Returns the warnings about settings without an effect.
+    pub(super) fn ineffective_settings(&self, planes: [&PlaneReport; 2]) -> Vec<String> {
+        // Every group would seem empty to a user who may not read the Machines.
+        if !self.snapshot.machines.is_read() {
+            return vec![];
+        }
+        let [control_plane, workers] = planes.map(|plane| {
+            Vec::from_iter(plane.machines.iter().filter_map(|it| self.object(&it.name)))
+        });
+        nico_validation::ineffective_settings(self.cluster, &control_plane, &workers)
     }
 
     /// Returns a note if a machine no longer matches the selector of its role.
@@ -167,6 +211,12 @@ impl<'a> ClusterInputs<'a> {
         MachineReport {
             name: name.to_owned(),
             state: summary.state,
+            group: machine
+                .filter(|it| it.label(labels::ROLE) == Some(&Role::Worker.to_string()))
+                .and_then(|it| Some(printable(&self.cluster.worker_group(it)?.1.name))),
+            failure_domain: machine
+                .and_then(|it| self.cluster.failure_domain(it))
+                .map(printable),
             since: summary.since,
             revision: revision_on(machine, configuration),
             waits_for: summary.waits_for,

@@ -27,6 +27,7 @@ pub mod lane;
 pub mod machine_state;
 mod members;
 mod nixpkgs;
+pub mod placement;
 pub mod plan_report;
 pub mod read;
 pub mod snapshot;

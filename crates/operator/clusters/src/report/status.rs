@@ -160,6 +160,12 @@ pub struct MachineReport {
     pub name: String,
     /// State of the machine.
     pub state: MachineState,
+    /// The worker group of the machine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<String>,
+    /// The failure domain of the machine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure_domain: Option<String>,
     /// Time at which the machine entered the state, if known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Time>,
@@ -194,7 +200,30 @@ pub struct ConfigurationReport {
     pub waits_for: Option<String>,
 }
 
+impl MachineReport {
+    /// Describes the group and the failure domain, if the machine has either.
+    pub(super) fn placement(&self) -> Option<String> {
+        let group = self.group.iter().map(|it| format!("group {it}"));
+        let parts = Vec::from_iter(
+            group.chain(
+                self.failure_domain
+                    .iter()
+                    .map(|it| format!("failure domain {it}")),
+            ),
+        );
+        (!parts.is_empty()).then(|| parts.join(", "))
+    }
+}
+
 impl ClusterReport {
+    /// Whether a removal waits for `nico approve`, so that nothing changes.
+    pub fn awaits_approval(&self) -> bool {
+        self.explanation
+            .notices
+            .iter()
+            .any(|it| it.reason == ClusterReason::RemovalNotApproved.as_str())
+    }
+
     /// Returns all machines: control plane nodes, workers, and machines that are being removed.
     pub fn machines(&self) -> impl Iterator<Item = &MachineReport> {
         self.members().chain(&self.leaving)
@@ -237,7 +266,8 @@ impl ClusterReport {
 
     /// Returns the cluster's state in one word. This is its phase, with these exceptions: `Pending`
     /// if there is no status yet, `Unknown` if the workload cluster is unreachable, `Degraded` if a cluster
-    /// that has been ready has a node that is down, and `Paused` or `Changing` if a change is paused or in progress.
+    /// that has been ready has a node that is down, and `Paused`, `Waiting` or `Changing` if a change is paused,
+    /// waits for approval, or is in progress.
     pub fn state(&self) -> String {
         let is_paused = |concern: &Concern| {
             concern.condition == kind::ROLLING_OUT
@@ -248,6 +278,11 @@ impl ClusterReport {
             None => "Pending".to_owned(),
             Some(Phase::Ready | Phase::ControlPlaneReady) if self.silent => "Unknown".to_owned(),
             Some(Phase::Ready) if self.waits_for.iter().any(is_paused) => "Paused".to_owned(),
+            Some(Phase::Ready | Phase::ControlPlaneReady | Phase::Provisioning)
+                if self.awaits_approval() && !self.members().any(is_down) =>
+            {
+                "Waiting".to_owned()
+            }
             Some(Phase::Ready) if !self.ready => "Changing".to_owned(),
             Some(Phase::ControlPlaneReady | Phase::Provisioning)
                 if self.revision.is_some() && self.members().any(is_down) =>

@@ -86,6 +86,15 @@ ask_api_server() {
     --key "$(credential client-key)" "${api_url%/}/$1"
 }
 
+# Prints the flag that the static Pod of the API server has refused. Values stay on the host, because they may be secret.
+refused_flag() {
+  # shellcheck disable=SC2012
+  pod_log=$(ls -t "$root"/var/log/pods/kube-system_kube-apiserver-*/kube-apiserver/*.log 2>/dev/null | head -n 1)
+  tail -n 3 "${pod_log:-/dev/null}" | sed -nE '
+    s/.* Error: (unknown flag: --[A-Za-z0-9_.-]+).*/kube-apiserver: \1/p
+    s/.* Error: invalid argument .* for "(--[a-z0-9-]+)" flag.*/kube-apiserver: invalid argument for \1/p' | grep -m 1 .
+}
+
 check_api_server() {
   if has_hook ready; then
     if run_hook ready "$query_timeout"; then echo ready; else printf 'not-ready %s\n' "$(summary ready)"; fi
@@ -101,7 +110,7 @@ check_api_server() {
   if is_local_failure "$exit_code"; then
     echo unknown
   elif [ "$exit_code" != 0 ]; then
-    printf 'not-ready %s\n' "$(curl_error readyz)"
+    printf 'not-ready %s\n' "$(refused_flag || curl_error readyz)"
   elif [ "$status" = 200 ]; then
     echo ready
     ! has_no_node || ask_api_server version >/dev/null

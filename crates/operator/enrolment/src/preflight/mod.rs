@@ -5,6 +5,7 @@
 
 mod canal;
 mod domains;
+mod effects;
 mod findings;
 mod names;
 mod persistence;
@@ -85,6 +86,13 @@ pub async fn check(
             cluster.name_any()
         )));
     }
+    let mut all = fleet.machines().list(&ListParams::default()).await?.items;
+    apply_machines(&mut all, manifests, fleet.namespace());
+    let warnings = effects::check(fleet, cluster, &all, manifests).await;
+    warnings
+        .into_iter()
+        .map(Finding::Warning)
+        .for_each(&mut report);
     if cluster.spec.adopted {
         report(Finding::Warning(
             "the systems of an adopted cluster are not checked here; use `nico adopt --dry-run` before the adoption, \
@@ -96,8 +104,6 @@ pub async fn check(
     if let Some(exposure) = Exposure::of(&cluster.spec) {
         report(Finding::Warning(exposure.to_string()));
     }
-    let mut all = fleet.machines().list(&ListParams::default()).await?.items;
-    apply_machines(&mut all, manifests, fleet.namespace());
     let endpoint = cluster.spec.control_plane_endpoint.as_ref();
     let virtual_ip = endpoint.filter(|it| it.virtual_ip);
     if let Some(endpoint) = virtual_ip {

@@ -36,6 +36,9 @@ pub async fn check_manifests(
                 let message = printable(&reworded(&status.message));
                 findings.push(Finding::Failed(format!("{what} is invalid: {message}")));
             }
+            Err(Error::Refused(cause)) => {
+                findings.push(Finding::Failed(format!("{what} is invalid: {cause}")));
+            }
             Err(error) => {
                 let cause = printable(&nico_runtime::causes::chain(&error));
                 findings.push(Finding::Warning(format!("cannot validate {what}: {cause}")));

@@ -119,9 +119,17 @@ unit_log() {
     sed -n 's/^_STREAM_ID=/+ &/p')
   for match in ${run:+"_SYSTEMD_INVOCATION_ID=$run $stream"} "_SYSTEMD_UNIT=$1"; do
     # shellcheck disable=SC2086
-    lines=$(journalctl --quiet --boot --no-pager --output=cat --lines=6 $match 2>/dev/null)
+    lines=$(journalctl --quiet --boot --no-pager --output=cat --lines=2000 $match 2>/dev/null)
     [ -n "$lines" ] || continue
-    printf '%s logged:\n%s\n' "$1" "$lines"
+    printf '%s logged:\n' "$1"
+    # k3s logs its whole shutdown after the error that has caused it.
+    fatal=$(printf '%s\n' "$lines" | grep -E '^(Error|panic): |level=fatal' | tail -n 1)
+    [ "$match" != "_SYSTEMD_UNIT=$1" ] || fatal=
+    lines=$(printf '%s\n' "$lines" | tail -n 6)
+    case $lines in
+    *"$fatal"*) printf '%s\n' "$lines" ;;
+    *) printf '%s\n' "$fatal" "$lines" | sed 2d ;;
+    esac
     return
   done
 }

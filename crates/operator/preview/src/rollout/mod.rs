@@ -174,7 +174,7 @@ fn unapproved_settings(
         .collect()
 }
 
-/// Describes the waits that the spec asks for, which the prediction skips.
+/// Describes the waits that the spec asks for, which the prediction skips, and the groups that they apply to.
 fn delays(observed: &Observed, now: Timestamp) -> Vec<String> {
     let strategy = observed.cluster.spec.rollout();
     let gates = Vec::from_iter(strategy.gates.iter().map(|it| it.name.as_str())).join(", ");
@@ -201,6 +201,10 @@ fn delays(observed: &Observed, now: Timestamp) -> Vec<String> {
         .into_iter()
         .chain(groups)
         .flatten()
+        .chain(nico_clusters::report::placement::describe(
+            observed,
+            &assess(observed, now),
+        ))
         .collect()
 }
 

@@ -9,6 +9,7 @@ use axum::http::request::Parts;
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use nico_runtime::server_status::{self, ServerStatus};
+use nico_runtime::telemetry;
 
 use super::caller::{Caller, Failure};
 use super::manager::Manager;
@@ -22,6 +23,7 @@ type Shared = State<Arc<Manager>>;
 pub(crate) fn router(manager: Arc<Manager>) -> Router {
     Router::new()
         .route(server_status::PATH, get(status))
+        .route(telemetry::LOG_PATH, get(log))
         .route(KUBECONFIGS, get(list).post(create))
         .route(REVOCATIONS, post(revoke))
         .route(LOGINS, post(link).delete(log_out))
@@ -45,6 +47,10 @@ async fn status(State(manager): Shared, _: Caller) -> Json<ServerStatus> {
         has_installer: Some(nico_process::find(Path::new("nixos-anywhere")).is_some()),
         ..status
     })
+}
+
+async fn log(caller: Caller) -> Result<String, Failure> {
+    caller.require_admin().map(|()| telemetry::recent())
 }
 
 async fn list(State(manager): Shared, caller: Caller) -> Result<Json<Vec<Issued>>, Failure> {

@@ -84,7 +84,7 @@ pub(super) async fn on_cluster(
     let result = form.change_cluster(&namespace, &name).await;
     form.answer(
         &path("clusters", &namespace, &name),
-        &["rollback", "end-rollback"],
+        &["approve", "rollback", "end-rollback"],
         result,
     )
     .await
@@ -396,6 +396,7 @@ impl Submission {
                     "requested a backup of etcd".to_owned(),
                 )
             }
+            "approve" => super::approval::give(&api, name, fields).await?,
             "compare" => return Ok(revisions::compare(ui, cached).map(|()| response)?),
             "rollback" => {
                 fields.confirm(name)?;

@@ -3,11 +3,12 @@
 //! - [`state`]: the cache of watched objects; [`login`], [`session`]: authentication and CSRF protection
 //! - [`route`]: maps a path to one of the [`views`], which are built from [`layout`] and [`components`]
 //! - [`revisions`], [`repository`]: what commits contain; [`host`]: a machine's journal and generations
-//! - [`live`]: server-sent events; [`actions`], [`accept`]: form handlers; [`draft`]: their fields; [`error`]: error pages
+//! - [`live`]: server-sent events; [`actions`], [`accept`], [`approval`]: form handlers; [`draft`]: their fields; [`error`]: error pages
 //! - [`creation`]: the first repository; [`removal`]: the removal of a machine; [`push`]: their writes to Git
 
 mod accept;
 mod actions;
+mod approval;
 mod components;
 mod creation;
 mod draft;

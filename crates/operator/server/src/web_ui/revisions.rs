@@ -13,7 +13,7 @@ use nico_preview::report::ClusterPreview;
 use nico_preview::{Request, Target};
 use nico_runtime::causes::chain;
 
-use super::repository::{Commit, Repository};
+use super::repository::{self, Commit};
 use super::state::WebUi;
 
 /// The time after which a commit that could not be read is requested again.
@@ -80,7 +80,7 @@ pub(super) fn request_commits(ui: &Arc<WebUi>, cluster: &KubernetesCluster) {
 
 async fn fetch_commits(ui: Arc<WebUi>, cluster: KubernetesCluster, ids: Vec<CommitId>) {
     // The cluster's own conditions report a repository that cannot be read.
-    let Ok(repository) = Repository::fetch(&ui.client, &ui.settings, &cluster, &ids).await else {
+    let Ok(repository) = repository::fetch(&ui.client, &ui.settings, &cluster, &ids).await else {
         return;
     };
     for id in ids {

@@ -23,7 +23,7 @@ use super::draft::Draft;
 use super::error::RequestError;
 use super::host::{Connection, Host};
 use super::layout::View;
-use super::repository::Repository;
+use super::repository;
 use super::session::Session;
 use super::state::WebUi;
 use super::views::{Observation, Reports};
@@ -51,7 +51,7 @@ pub(super) fn refresh(path: &str) -> Refresh {
             _,
             _,
             _,
-            "diff" | "rollback" | "end-rollback" | "remove" | "reboot" | "power-off"
+            "approve" | "diff" | "rollback" | "end-rollback" | "remove" | "reboot" | "power-off"
             | "power-cycle",
         ]
         | ["ui", "access", _] => Refresh::Never,
@@ -249,7 +249,7 @@ async fn cluster(
         return Ok(None);
     };
     revisions::request_commits(ui, cluster.object);
-    if matches!(rest, ["diff" | "rollback" | "end-rollback"]) {
+    if matches!(rest, ["approve" | "diff" | "rollback" | "end-rollback"]) {
         reports.session.require_admin()?;
     }
     Ok(match rest {
@@ -293,12 +293,13 @@ async fn cluster(
                 .ok_or(RequestError::NotFound)?;
             let commits = [from.clone(), to.clone()];
             let repository =
-                Repository::fetch(&ui.client, &ui.settings, cluster.object, &commits).await?;
+                repository::fetch(&ui.client, &ui.settings, cluster.object, &commits).await?;
             Some(cluster.diff(&repository.diff(&from, &to).await?))
         }
         ["rollback"] => Some(
             cluster.confirm_rollback(&actions::propose_rollback(cluster.object, reports.draft)),
         ),
+        ["approve"] => Some(cluster.confirm_approval()),
         ["end-rollback"] => cluster.confirm_cancellation(),
         _ => None,
     })

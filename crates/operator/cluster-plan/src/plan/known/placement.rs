@@ -1,8 +1,5 @@
 //! What a Machine declares about its place in the cluster: its failure domain, its group and the settings of its Node.
 
-use kube::ResourceExt;
-use kube::core::{Selector, SelectorExt};
-use nico_api::kubernetes_cluster::WorkerGroup;
 use nico_api::machine::NodeSettings;
 use nico_api::{KubernetesCluster, Machine};
 
@@ -21,19 +18,21 @@ pub(crate) struct Placement {
 
 impl Placement {
     pub(crate) fn of(cluster: &KubernetesCluster, machine: &Machine, role: Role) -> Self {
-        let has_machine = |group: &WorkerGroup| {
-            role == Role::Worker
-                && Selector::try_from(group.machine_selector.clone())
-                    .is_ok_and(|it| it.matches(machine.labels()))
-        };
-        let groups = cluster.spec.rollout.iter().flat_map(|it| &it.worker_groups);
+        let group = cluster
+            .worker_group(machine)
+            .filter(|_| role == Role::Worker);
+        let groups = cluster
+            .spec
+            .rollout
+            .as_ref()
+            .map_or(0, |it| it.worker_groups.len());
         let domain = cluster.failure_domain(machine).map(str::to_owned);
         let mut node = machine.spec.node.as_deref().cloned().unwrap_or_default();
         if let Some(domain) = domain.clone() {
             node.labels.entry(ZONE.to_owned()).or_insert(domain);
         }
         Self {
-            group: groups.take_while(|it| !has_machine(it)).count(),
+            group: group.map_or(groups, |(index, _)| index),
             domain,
             node,
         }

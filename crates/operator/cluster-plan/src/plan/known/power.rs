@@ -5,9 +5,11 @@ use std::time::Duration;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use nico_api::duration::has_elapsed;
+use nico_api::labels;
 use nico_api::labels::CONFIRMED_OFF;
 use nico_api::machine::{PowerState, PowerStatus, TrialState};
 use nico_api::nixos_configuration::Activation;
+use nico_api::node_change::Unreadable;
 use nico_api::power_switch::{Stage, Switch};
 use nico_api::remediation::Record;
 
@@ -23,6 +25,8 @@ pub(crate) struct Power {
     pub(crate) status: Option<PowerStatus>,
     /// The last request to switch the power.
     pub(crate) switch: Option<Box<Switch>>,
+    /// The error in the record of the switch, or in that of the remediation.
+    pub(crate) unreadable: Option<Unreadable>,
     /// The reason why a device that normally reports a state does not.
     pub(crate) error: Option<String>,
     /// The time until which the machine counts as off, if it was seen off during the current failure of its Node.
@@ -127,6 +131,8 @@ impl Power {
             boot_timeout: timeout.filter(|it| !it.is_zero()),
             is_armed: machine.facts().trial() == Some(TrialState::Armed),
             remediation: Record::of(machine),
+            unreadable: Unreadable::of::<Switch>(machine.annotations(), labels::POWER_SWITCH)
+                .or_else(|| Unreadable::of::<Record>(machine.annotations(), labels::REMEDIATION)),
         }
     }
 

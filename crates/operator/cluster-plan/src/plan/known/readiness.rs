@@ -365,6 +365,11 @@ impl MachineState {
         self.progress()
             .is_some_and(|progress| progress.error == ApplyError::Stalled)
     }
+
+    /// The group and the failure domain of a worker. Workers are updated in the order of this key.
+    pub fn batch(&self) -> Option<(usize, Option<&str>)> {
+        (self.role == Role::Worker).then(|| self.placement.key())
+    }
 }
 
 /// Determines the state of a machine. `desired` is its desired configuration, if that is known.

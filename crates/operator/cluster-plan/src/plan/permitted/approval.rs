@@ -79,10 +79,15 @@ pub(crate) fn pending(inventory: &Inventory<'_>, selection: &mut Selection) -> V
             1 => format!("the local volume {} would be lost", list(&volumes)),
             _ => format!("the local volumes {} would be lost", list(&volumes)),
         };
+        let view = inventory.get(name);
         Some(PendingRemoval {
             machine: name.to_string(),
             volumes,
             message,
+            ready: view.node.map_or(
+                view.is_nodeless && view.machine.is_some_and(nico_api::Machine::responds),
+                |it| it.ready,
+            ),
         })
     };
     let unapproved = departing

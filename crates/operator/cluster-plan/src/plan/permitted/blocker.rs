@@ -10,6 +10,7 @@ use nico_api::reason::{BlockerClass, BlockerReason};
 use nico_drain::Remaining;
 use nico_etcd::Quorum;
 
+use crate::action::NodeEdit;
 use crate::plan::known::disruptive_operation::Operation;
 use crate::plan::known::listing::list;
 use crate::plan::known::readiness::MachineState;
@@ -350,6 +351,25 @@ fn completion(change: Change) -> &'static str {
         Change::Taint => "be tainted",
         Change::Defragment => "be defragmented",
     }
+}
+
+/// Blocks while any record about a machine cannot be read.
+pub(crate) fn any_unreadable(machine: &MachineState) -> Option<Blocker> {
+    let of_machine = || {
+        Some(Blocker::RecordUnreadable(
+            format!("Machine {}", machine.machine),
+            machine.host.power.unreadable.clone()?,
+        ))
+    };
+    let of_node = || {
+        let node = machine.observed_node.as_ref()?;
+        let error = NodeEdit::unreadable(&node.settings)?;
+        Some(Blocker::RecordUnreadable(
+            format!("Node {}", node.name),
+            error,
+        ))
+    };
+    unreadable(machine).or_else(of_machine).or_else(of_node)
 }
 
 /// Blocks while the record on a machine's configuration, or on one of its operations, cannot be read.

@@ -21,7 +21,7 @@ use crate::plan::known::facts::Repair::ApiServerWorks;
 use crate::plan::known::readiness::MachineState;
 use crate::plan::known::{baseline, settings};
 
-use super::blocker::{Blocker, after, names, unreadable};
+use super::blocker::{Blocker, after, any_unreadable, names};
 use super::cluster::{ClusterState, RolloutNode};
 use super::input::RolloutInput;
 
@@ -195,7 +195,7 @@ pub(crate) fn check(
         |machine| cluster.busy(|it| it.is(machine) && it.active != Some(Change::Update));
     // The node with that record may be in the middle of any change.
     if disruption.begins(cluster).is_some()
-        && let Some(blocker) = input.machines.iter().find_map(unreadable)
+        && let Some(blocker) = input.machines.iter().find_map(any_unreadable)
     {
         return Err(vec![blocker]);
     }

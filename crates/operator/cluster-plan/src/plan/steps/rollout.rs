@@ -269,7 +269,7 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
     let nodes = planner.cluster.nodes.clone();
     let failure = failure::of_rollout(input, &nodes);
     for machine in input.machines {
-        planner.block(machine, Change::Update, blocker::unreadable(machine));
+        planner.block(machine, Change::Update, blocker::any_unreadable(machine));
     }
     // The steps share one budget and one quorum, and each check counts what the steps before it have begun. So the order is
     // also the priority.

@@ -114,6 +114,26 @@ fn an_unreadable_record_blocks_every_update_and_is_not_overwritten() {
 }
 
 #[test]
+fn an_unreadable_record_on_a_machine_keeps_the_next_update_from_beginning() {
+    for key in [labels::REMEDIATION, labels::POWER_SWITCH] {
+        let mut world = activating();
+        world.apply_all();
+        std::sync::Arc::make_mut(world.observed.machines.values_mut().next().unwrap())
+            .annotations_mut()
+            .insert(key.to_owned(), "{".to_owned());
+        run(&mut world);
+        let status = world.plan().status;
+        assert!(
+            status
+                .blockers
+                .iter()
+                .any(|it| it.reason == "RecordUnreadable" && it.message.contains(key))
+        );
+        assert_eq!(status.rollout.unwrap().updated, 1);
+    }
+}
+
+#[test]
 fn without_git_or_a_token_a_node_is_rolled_back_and_a_step_that_needs_them_says_so() {
     let problem = Problem {
         reason: ClusterReason::InvalidSpec,

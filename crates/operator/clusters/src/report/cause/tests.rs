@@ -73,6 +73,11 @@ fn the_headline_quotes_the_program_that_failed() {
             "k3s.service logged:\nduplicate node name\nwarning: units failed",
             "k3s.service failed: duplicate node name",
         ),
+        (
+            UNITS.to_owned(),
+            "k3s.service logged:\nfailed to find a peer\nError: unknown flag: --a\netcd server stopped",
+            "k3s.service failed: Error: unknown flag: --a",
+        ),
         (UNITS.to_owned(), "", "k3s.service failed"),
         (
             "cannot copy @system to w: nix failed:\ncopying\nerror: the disk is full".to_owned(),

@@ -68,6 +68,7 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
     notices.extend(restarts::notices(subject));
     notices.extend(super::power::notices(subject));
     notices.extend(super::remediation::notices(subject));
+    notices.extend(super::refusals::notices(subject));
     notices.extend(waits::notices(subject));
     notices.sort_by_key(|it| (Harm::of(it), Reverse(it.level)));
     for commit in notices.iter_mut().filter_map(|it| it.commit.as_mut()) {

@@ -19,7 +19,7 @@ use crate::plan::selection::Kept;
 use crate::plan::{self, Assessment, Intervals, renewal};
 use crate::role::Role;
 
-use crate::report::action_text;
+use crate::report::{action_text, placement};
 
 use super::{OrderReport, PlanReport, PlanState, StepReport};
 
@@ -91,6 +91,9 @@ pub fn of(observed: &Observed, intervals: &Intervals, now: Timestamp) -> PlanRep
         let paused = "the cluster is paused: no further update is started";
         report.remarks.push(paused.to_owned());
     }
+    report
+        .remarks
+        .extend(placement::describe(observed, &assessment));
     report.remarks.extend(caveats(observed));
     report.steps = steps;
     report
@@ -185,7 +188,7 @@ fn later(
         .flat_map(|role| {
             let mut members =
                 Vec::from_iter(assessment.members.iter().filter(|it| it.role == role));
-            members.sort_by_key(|member| leader == Some(member.machine.as_str()));
+            members.sort_by_key(|member| (leader == Some(member.machine.as_str()), member.batch()));
             members
         })
         .filter(|member| is_changing && step.order.is_some() && !member.is_current())

@@ -175,7 +175,14 @@ fn keyed<K>(mut guard: DeserializeGuard<K>) -> (Key, Result<Arc<K>, String>)
 where
     K: Resource<DynamicType = ()>,
 {
-    guard.meta_mut().managed_fields = None;
+    // The managers of a cluster's spec show where it differs from its manifest.
+    let managers = &mut guard.meta_mut().managed_fields;
+    match managers {
+        Some(all) if K::kind(&()) == "KubernetesCluster" => {
+            all.retain(|it| it.subresource.is_none());
+        }
+        _ => *managers = None,
+    }
     let key = Arc::new((guard.namespace().unwrap_or_default(), guard.name_any()));
     (key, guard.0.map(Arc::new).map_err(|invalid| invalid.error))
 }

@@ -73,7 +73,11 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster, now: Timestamp) 
         last_backup: status.last_backup.clone(),
         activity: activity::summary(inputs.configurations.values().copied()),
         waits_for: concerns(&status),
-        warnings: warnings(&status),
+        warnings: [
+            warnings(&status),
+            inputs.ineffective_settings([&control_plane, &data_plane]),
+        ]
+        .concat(),
         has_only_local_backups: snapshot.server.has_local_backups
             && status.revision.is_some()
             && cluster.spec.backup.iter().all(|it| it.storage.s3.is_none()),

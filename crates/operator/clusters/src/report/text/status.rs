@@ -173,7 +173,11 @@ fn machines(machines: &[MachineReport], explanation: &Explanation, now: Timestam
                 machine.revision.as_deref().map_or("-", short).into(),
                 since(machine.since.as_ref(), now),
             ],
-            notes: notes(&machine.waits_for),
+            notes: [
+                faint(machine.placement().as_slice()),
+                notes(&machine.waits_for),
+            ]
+            .concat(),
             branches: configuration.collect(),
         }
     };

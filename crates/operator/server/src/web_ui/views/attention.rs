@@ -3,6 +3,9 @@
 use maud::{Markup, html};
 use nico_api::explanation::{Level, Notice};
 use nico_api::git_sync::{Severity, Summary};
+use nico_api::reason::ClusterReason::{
+    self, RemovalNotApproved, SettingNotApproved, TaintNotApproved,
+};
 use nico_clusters::report::cause::Cause;
 use nico_clusters::report::explanation::advice;
 use nico_clusters::report::inventory::Entry;
@@ -106,6 +109,10 @@ impl Cluster<'_> {
 
     fn notice(&self, it: &Notice, is_named: bool, is_first: bool) -> Markup {
         let (explanation, namespace) = (&self.report.explanation, &self.report.namespace);
+        let needs_approval = matches!(
+            ClusterReason::parse(&it.reason),
+            Some(RemovalNotApproved | SettingNotApproved | TaintNotApproved)
+        );
         let lines =
             |lines: &[String]| html! { pre.excerpt tabindex="0" { (Text(&lines.join("\n"))) } };
         let body = html! {
@@ -117,6 +124,9 @@ impl Cluster<'_> {
             div.about {
                 @if is_first && it.level > Level::Info { p.calm.good[explanation.healthy] { (Text(&explanation.service)) } }
                 p { (prose(&it.next_step)) }
+                @if needs_approval && self.reports.session.is_admin() {
+                    p { a.button href={ (self.path()) "/approve" } { "Review and approve" } }
+                }
                 p.meta {
                     @if is_named { span.i-cluster { (self.link()) } }
                     @if !it.machines.is_empty() {

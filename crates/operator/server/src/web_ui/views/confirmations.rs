@@ -6,9 +6,11 @@ use nico_api::git_sync::managed_by;
 use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult};
 use nico_clusters::plan::rollback::{self, Proposal};
 use nico_clusters::report::inventory::Entry;
+use nico_enrolment::approval::Pending;
 use nico_enrolment::{Error, edits};
 use nico_terminal::tree::Tone;
 
+use super::super::approval;
 use super::super::components::{Text, hash, notice, path};
 use super::super::error::explain;
 use super::super::layout::{Section, View};
@@ -212,6 +214,23 @@ impl Cluster<'_> {
             }
         };
         self.ask("rollback", "Roll back", proposal.as_ref().map(describe))
+    }
+
+    pub(in super::super) fn confirm_approval(&self) -> View {
+        let confirmation =
+            Pending::of(self.object).map(|it| it.confirmation(&self.report.name, false));
+        let consequences = confirmation.as_ref().map(|it| {
+            html! {
+                p { (Text(&it.heading)) }
+                @for (item, details) in &it.items {
+                    p { b { (Text(item)) } @for detail in details { br; (Text(detail)) } }
+                }
+                @if let Some(backup) = it.backup { p { (backup) } }
+                p { (Text(&it.question)) }
+                (hidden("shown", &approval::shown(it)))
+            }
+        });
+        self.ask("approve", "Approve the change of", consequences)
     }
 
     pub(in super::super) fn confirm_cancellation(&self) -> Option<View> {

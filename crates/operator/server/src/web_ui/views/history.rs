@@ -24,6 +24,7 @@ impl Cluster<'_> {
                             @if let Some(commit) = &entry.rollback_of { "· rollback of " (Text(short(commit))) }
                             @if entry.introduced_by.is_some() { " · same systems up to " (Text(short(&entry.commit))) }
                         }
+                        @if let Some(cause) = history::cause(self.reports.snapshot, self.object, entry) { p { (Text(&cause)) } }
                     }
                     td { (state(history::tone(entry.result), &format!("{:?}", entry.result))) }
                     td { (started) }

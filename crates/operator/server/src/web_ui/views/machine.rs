@@ -10,6 +10,7 @@ use nico_api::node_change::NodeChange;
 use nico_api::reason::MachineReason;
 use nico_api::{Machine, NixosConfiguration, condition};
 use nico_clusters::report::inventory::Entry;
+use nico_clusters::report::status::MachineReport;
 use nico_enrolment::{Error, manifests};
 use nico_terminal::tree::Tone;
 
@@ -48,6 +49,10 @@ impl Reports<'_> {
             .cluster
             .as_ref()
             .and_then(|it| self.cluster(&entry.namespace, it));
+        let member = cluster
+            .as_ref()
+            .and_then(|it| it.report.machines().find(|it| it.name == entry.name));
+        let placement = placement(machine, member);
         let body = html! {
             div.stack {
                 @match cluster.filter(|_| entry.is_explained) {
@@ -62,7 +67,7 @@ impl Reports<'_> {
                     @if let Some(configuration) = self.configuration(&entry.namespace, &entry.name) { (self.steps(configuration)) }
                     (hardware::devices(machine))
                 }
-                div.stack { @if let Some(power) = machine.power() { (self.power(entry, power)) } (self.labels(entry)) (card("System", &html! {}, &system)) }
+                div.stack { @if let Some(power) = machine.power() { (self.power(entry, power)) } (placement) (self.labels(entry)) (card("System", &html! {}, &system)) }
             }
             (self.latest_events(log))
         };
@@ -272,4 +277,17 @@ impl Reports<'_> {
 
 fn unreadable(error: &Error) -> Markup {
     html! { div.pad { (notice(Tone::Bad, &explain(error), &html! {})) } }
+}
+
+/// Renders the machine's place in its cluster, if it declares any.
+fn placement(machine: &Machine, member: Option<&MachineReport>) -> Markup {
+    let node = machine.spec.node.as_deref().cloned().unwrap_or_default();
+    let lines = |lines: Vec<String>| (!lines.is_empty()).then(|| lines.join("\n"));
+    let facts = html! {
+        (fact("Worker group", member.and_then(|it| it.group.as_ref())))
+        (fact("Failure domain", member.and_then(|it| it.failure_domain.as_ref())))
+        (fact("Labels", lines(node.labels.iter().map(|(key, value)| format!("{key}={value}")).collect())))
+        (fact("Taints", lines(node.taints.iter().map(ToString::to_string).collect())))
+    };
+    html! { @if !facts.0.is_empty() { (card("Node", &html! {}, &html! { dl.list { (facts) } })) } }
 }

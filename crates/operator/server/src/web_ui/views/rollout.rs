@@ -71,6 +71,9 @@ impl Cluster<'_> {
         let label = match self.running() {
             _ if self.is_deleted() => "Deleting the cluster",
             None => "Creating the cluster",
+            Some(it) if self.report.awaits_approval() && self.target() != Some(it) => {
+                "Waiting for approval"
+            }
             Some(_) if !self.is_moving() => "Current revision",
             Some(_) if has_failed => "Rollout stopped",
             Some(_) if self.object.is_paused() => "Rollout paused",

@@ -3,15 +3,19 @@
 //! An entry changes only together with the conditions, so the list causes no status write of its own.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult};
+use nico_api::kubernetes_cluster::{HistoryEntry, HistoryFailure, HistoryResult};
+use nico_api::node_change::FailedStep;
+use nico_terminal::text::abridge;
 
 use super::Report;
 use crate::plan::desired::rollback;
 use crate::plan::known::history::last_status;
 use crate::plan::known::version::Version;
+use crate::plan::steps::rollout::State;
 use crate::role::Role;
 
 const MAX_ENTRIES: usize = 20;
+const MAX_MESSAGE_BYTES: usize = 2000;
 
 impl Report<'_> {
     /// The stored history, updated with the state of the desired commit.
@@ -76,8 +80,35 @@ impl Report<'_> {
             entry.result = result;
             entry.finished_at = now.filter(|_| is_finished);
             entry.kubernetes_version = self.kubernetes_version().filter(|_| is_finished);
+            entry.failure = self.cause().or(entry.failure.take());
         }
         history
+    }
+
+    fn cause(&self) -> Option<HistoryFailure> {
+        let rollout = &self.assessment.rollout;
+        let (machine, step, message) = match (&rollout.state, &rollout.version_change) {
+            (State::Failed { machine, failure }, _) => {
+                (machine.to_string(), failure.step, failure.message.clone())
+            }
+            (State::Refused(_), Some(change)) => {
+                (change.machine.clone(), FailedStep::Apply, change.risk())
+            }
+            _ => {
+                let member = self.assessment.members.iter().find(|it| it.is_stalled())?;
+                let progress = member.progress()?;
+                (
+                    member.machine.to_string(),
+                    progress.step.map(FailedStep::from).unwrap_or_default(),
+                    progress.message.clone(),
+                )
+            }
+        };
+        Some(HistoryFailure {
+            machine,
+            step,
+            message: abridge(message, MAX_MESSAGE_BYTES),
+        })
     }
 
     fn kubernetes_version(&self) -> Option<String> {

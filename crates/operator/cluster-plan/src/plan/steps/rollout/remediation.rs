@@ -42,7 +42,8 @@ pub(super) fn plan(planner: &mut Planner<'_>, has_failed_rollout: bool) {
         if !is_unhealthy || input.paused || has_expired {
             withdraw(planner, machine, false);
         }
-        if cuts::follow(planner, machine)
+        if machine.host.power.unreadable.is_some()
+            || cuts::follow(planner, machine)
             || input.uncertainty().is_some()
             || machine.facts.is_in_doubt()
         {
