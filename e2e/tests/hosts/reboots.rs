@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use nico_api::condition;
+use nico_api::node_change::health_check::HealthCheck;
 use nico_e2e::{OneHost, eventually, skipped};
 use serde_json::json;
 
@@ -108,6 +109,27 @@ async fn a_kernel_parameter_needs_a_reboot_and_the_booted_system_outlives_its_ge
     ))?;
     one.power_cycle()?;
     has_rolled_back(&one, "the new system did not boot").await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_has_kept_its_pods_is_not_rebooted() -> Result<()> {
+    if skipped() {
+        return Ok(());
+    }
+    let one = start("IfNeeded").await?;
+    let check = HealthCheck {
+        harmless: true,
+        ..HealthCheck::default()
+    };
+    let annotation = format!("{}={}", nico_api::labels::HEALTH_CHECK, check.to_json());
+    one.lab
+        .kubectl(&["annotate", "nixconf/web", &annotation])
+        .await?;
+    one.write("kernel", "second")?;
+    let web = one.applied(&one.push("second", "")?).await?;
+    ensure!(web.status.and_then(|it| it.reboot_required) == Some(true));
+    ensure!(one.on_host("cat /run/booted-system/etc/content")? == "first");
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
