@@ -7,7 +7,7 @@ use super::announce;
 use crate::connection::{Connection, cluster_name};
 use crate::output::Screen;
 
-/// Approve the removal of machines, a taint, or a critical setting.
+/// Approve a removal, a taint, or a critical setting.
 ///
 /// With `deletionProtection`, a change waits if it removes a node with local volumes or most machines of a role, or if
 /// `NoExecute` taints would empty most Nodes. In any

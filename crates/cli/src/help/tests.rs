@@ -55,7 +55,7 @@ fn a_wrong_command_line_in_a_page_is_found() {
     for page in [
         "Run `nico stats`.",
         "`nico status --wach`",
-        "    true && A=b nico plan",
+        "    true && A=b nico pause",
         "```\n$ nico health \\\n -o xml\n```",
     ] {
         let code = &manual::parse("page", page)[0];

@@ -8,15 +8,12 @@ use kube::api::{Patch, PatchParams};
 use kube::{Api, Client, Resource, ResourceExt};
 use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult};
 use nico_api::node_change::FailedStep;
-use nico_api::{KubernetesCluster, labels, log};
+use nico_api::{labels, log};
 
 use crate::observed::Observed;
 use crate::plan::inventory::Inventory;
 use crate::report::cause::Cause;
-
-pub(crate) fn secret_name(cluster: &KubernetesCluster) -> String {
-    format!("nico-causes-{}", cluster.uid().unwrap_or_default())
-}
+use crate::report::history::causes_secret;
 
 /// Stores the cause of the newest entry under its commit, if it has failed with a log.
 pub(crate) async fn store(
@@ -39,7 +36,7 @@ pub(crate) async fn store(
     let Some((commit, failure, log)) = failed() else {
         return Ok(());
     };
-    let (cluster, name) = (&observed.cluster, secret_name(&observed.cluster));
+    let (cluster, name) = (&observed.cluster, causes_secret(&observed.cluster));
     let secrets: Api<Secret> =
         Api::namespaced(client.clone(), &cluster.namespace().unwrap_or_default());
     let log = secrets.get_opt(&log).await?;

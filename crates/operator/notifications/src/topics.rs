@@ -118,8 +118,11 @@ impl Topics {
             // The revert of a failed commit, for example, changes no system.
             let delay = if rollout.is_some_and(|it| it.changed == Some(0)) {
                 i64::MAX
-            } else {
+            } else if serves(report) {
                 0
+            } else {
+                // After the reboot of a single node, the message waits until it can say that the cluster serves.
+                WARNING
             };
             topics
                 .add(key, Kind::RolloutFinished, &notice, delay)

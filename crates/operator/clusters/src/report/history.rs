@@ -11,7 +11,6 @@ use serde::Serialize;
 use super::cause::Cause;
 use super::snapshot::Snapshot;
 use super::text::{self, age, short};
-use crate::causes;
 
 /// The output of `nico history`.
 #[derive(Clone, Debug, Serialize)]
@@ -46,6 +45,11 @@ pub struct Entry {
     pub cause: Option<String>,
 }
 
+/// The name of the Secret with the program's error for each failed commit.
+pub(crate) fn causes_secret(cluster: &KubernetesCluster) -> String {
+    format!("nico-causes-{}", cluster.uid().unwrap_or_default())
+}
+
 /// Describes the last failure of a deployment in one line.
 pub fn cause(
     snapshot: &Snapshot,
@@ -60,7 +64,7 @@ pub fn cause(
     let cause = Cause::of(message);
     let secret = snapshot.logs.get(
         &cluster.namespace().unwrap_or_default(),
-        &causes::secret_name(cluster),
+        &causes_secret(cluster),
     );
     let quote = secret.and_then(|it| str::from_utf8(&it.data.as_ref()?.get(entry.name())?.0).ok());
     // A retry may have failed in another way.

@@ -88,9 +88,10 @@ ask_api_server() {
 
 # Prints the flag that the static Pod of the API server has refused. Values stay on the host, because they may be secret.
 refused_flag() {
+  set -- "$root"/var/log/pods/kube-system_kube-apiserver-*/kube-apiserver/*.log
+  [ -e "$1" ] || return
   # shellcheck disable=SC2012
-  pod_log=$(ls -t "$root"/var/log/pods/kube-system_kube-apiserver-*/kube-apiserver/*.log 2>/dev/null | head -n 1)
-  tail -n 3 "${pod_log:-/dev/null}" | sed -nE '
+  tail -n 3 "$(ls -t "$@" | sed 1q)" | sed -nE '
     s/.* Error: (unknown flag: --[A-Za-z0-9_.-]+).*/kube-apiserver: \1/p
     s/.* Error: invalid argument .* for "(--[a-z0-9-]+)" flag.*/kube-apiserver: invalid argument for \1/p' | grep -m 1 .
 }

@@ -54,6 +54,7 @@ stop_kubelet() {
 # A namespace with a privileged container may provide the network or the volumes of the others, also to other hosts.
 end_containers() {
   left=$((end - $(date +%s)))
+  # shellcheck disable=SC2094 # The file is only read.
   while read -r pids namespace signal grace_period _; do
     if [ "$1" = workloads ] && { [ "$namespace" = kube-system ] || grep -q " $namespace .* privileged" "$containers"; }; then
       continue
