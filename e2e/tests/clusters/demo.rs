@@ -249,6 +249,8 @@ async fn on_real_kubernetes_a_good_commit_rolls_out_and_a_bad_one_is_contained()
     ] {
         ensure!(output.contains(claim), "the output lacks: {claim}");
     }
+    let words = Vec::from_iter(output.split_whitespace()).join(" ");
+    ensure!(words.contains("unknown flag: --audit-log-maxagee"));
     assert_eq!(remains(&id), Vec::<String>::new());
     Ok(())
 }

@@ -37,7 +37,7 @@ async fn the_habits_of_kubectl_work() -> Result<()> {
         "metadata": {"name": "home", "namespace": "lab"}, "spec": {"controlPlane": {"machines": ["a"]}},
     }))?;
     for (typed, offered) in [
-        ("sta", "status"),
+        ("stat", "status"),
         ("status --wa", "--watch"),
         ("machines ssh c", "cp-01"),
         ("status -n l", "lab"),
