@@ -150,7 +150,13 @@ pub(crate) async fn start(arguments: StartArguments) -> anyhow::Result<ExitCode>
         &arguments.cluster,
         Screen::new(),
     );
-    let Some(request) = management.cluster(name).await?.stop() else {
+    let cluster = management.cluster(name).await?;
+    ensure!(
+        cluster.unreadable_stop().is_none(),
+        "the record of the stop of {name} is damaged; see {}",
+        cluster.command("status")
+    );
+    let Some(request) = cluster.stop() else {
         screen.say(&format!("{name} is not stopped"))?;
         return Ok(ExitCode::SUCCESS);
     };

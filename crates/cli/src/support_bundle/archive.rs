@@ -65,7 +65,7 @@ impl Archive {
     fn redact(&self, text: &str) -> String {
         Vec::from_iter(
             text.split('\n')
-                .map(|it| without_users(&self.redactor.redact_log_line(it))),
+                .map(|it| nico_git::without_user_information(&self.redactor.redact_log_line(it))),
         )
         .join("\n")
     }
@@ -89,18 +89,6 @@ impl Archive {
             _ => {}
         }
     }
-}
-
-/// The user of a URL can be a token.
-fn without_users(line: &str) -> String {
-    let parts = line
-        .split("://")
-        .enumerate()
-        .map(|(index, part)| match part.split_once('@') {
-            Some((user, rest)) if index > 0 && !user.contains(['/', ' ']) => rest,
-            _ => part,
-        });
-    Vec::from_iter(parts).join("://")
 }
 
 #[cfg(test)]

@@ -104,7 +104,8 @@ pub fn plan(observed: &Observed, intervals: &Intervals, now: Timestamp) -> Plan 
     }
     let assessment = assess(&inventory, now);
     let mut status = status::of(&inventory, &assessment, now);
-    if observed.other_server().is_some() {
+    // The hosts may be off on purpose, so not even a repair is safe.
+    if observed.other_server().is_some() || observed.cluster.unreadable_stop().is_some() {
         return Plan {
             actions: vec![],
             to_examine: vec![],

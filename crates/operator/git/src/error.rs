@@ -237,7 +237,7 @@ pub(crate) fn last_words(standard_error: &str) -> String {
 }
 
 /// Text in which `scheme://user:password@host` stands without `user:password@`.
-pub(crate) fn without_user_information(text: &str) -> String {
+pub fn without_user_information(text: &str) -> String {
     let mut clean = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(start) = rest.find("://") {

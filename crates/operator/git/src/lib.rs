@@ -31,7 +31,7 @@ mod signature;
 pub use command::Git;
 pub use commit::{FetchedCommit, TreeEntry};
 pub use credentials::{Credentials, CredentialsError};
-pub use error::GitError;
+pub use error::{GitError, without_user_information};
 pub use large_files::LargeFileError;
 pub use memory::Memory;
 pub use nico_api::names::{CommitId, GitUrl};

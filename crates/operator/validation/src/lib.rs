@@ -16,7 +16,7 @@ mod values;
 use nico_api::KubernetesCluster;
 use serde_json::Value;
 
-pub use ineffective::{ineffective_fields, ineffective_settings};
+pub use ineffective::{ineffective_fields, ineffective_outside_clusters, ineffective_settings};
 
 /// Finds the values in one of NICO's resources that can never work. Returns the path of each field, and a description of
 /// its problem that starts with that path.

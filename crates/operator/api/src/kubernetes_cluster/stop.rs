@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::KubernetesCluster;
 use crate::labels;
+use crate::node_change::Unreadable;
 
 /// The value of [`labels::STOP`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,6 +31,11 @@ pub struct Stop {
 }
 
 impl KubernetesCluster {
+    /// The error of a record that leaves open whether the cluster is stopped.
+    pub fn unreadable_stop(&self) -> Option<Unreadable> {
+        Unreadable::of::<Stop>(self.annotations(), labels::STOP)
+    }
+
     /// The stop that is in effect.
     pub fn stop(&self) -> Option<Stop> {
         let stop: Stop = serde_json::from_str(self.annotations().get(labels::STOP)?).ok()?;

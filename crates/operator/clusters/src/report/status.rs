@@ -45,6 +45,9 @@ pub struct StatusReport {
     /// Problems that do not stop the NICO server, such as a missing tool.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub server_warnings: Vec<String>,
+    /// Settings without an effect, of the objects that belong to no cluster.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// A cluster.

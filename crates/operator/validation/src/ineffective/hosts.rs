@@ -1,4 +1,4 @@
-//! The ineffective fields of a Machine and of a NixosConfiguration.
+//! The ineffective fields of a Machine, a NixosConfiguration and a MachineOperation.
 
 use super::Check;
 
@@ -54,5 +54,23 @@ pub(super) fn configuration(check: &mut Check<'_>) {
     }
     if check.get("activation.rollback") == false {
         check.ignores("activation", &["rebootAfterLockout"], "without a rollback");
+    }
+}
+
+pub(super) fn operation(check: &mut Check<'_>) {
+    let type_ = check.text("type");
+    for (field, types) in [
+        ("renewCertificates", "RestartKubernetes"),
+        ("immediate", "PowerOff PowerCycle"),
+        ("netboot", "PowerOn PowerCycle"),
+        ("haltedAt", "PowerOn"),
+        (
+            "drain",
+            "Reboot RestartKubernetes PowerOff PowerCycle Maintenance",
+        ),
+    ] {
+        if check.has(field) && !types.split(' ').any(|it| it == type_) {
+            check.warn(field, &format!("has no effect with `type: {type_}`"));
+        }
     }
 }

@@ -8,7 +8,7 @@ mod ownership;
 #[cfg(test)]
 mod tests;
 
-use nico_api::{KubernetesCluster, Machine};
+use nico_api::{GitSync, KubernetesCluster, Machine, NixosConfiguration, labels};
 use nico_terminal::text::{abridge, printable};
 use serde_json::{Value, json};
 
@@ -24,14 +24,13 @@ pub fn ineffective_fields(object: &Value) -> Vec<String> {
         warnings: vec![],
     };
     match object["kind"].as_str() {
-        Some("KubernetesCluster") => {
-            cluster::fields(&mut check);
-            ownership::empty_switches(&mut check, &object["metadata"]);
-        }
+        Some("KubernetesCluster") => cluster::fields(&mut check),
         Some("Machine") => hosts::machine(&mut check),
         Some("NixosConfiguration") => hosts::configuration(&mut check),
+        Some("MachineOperation") => hosts::operation(&mut check),
         _ => {}
     }
+    ownership::empty_switches(&mut check, &object["kind"], &object["metadata"]);
     ownership::empty_labels(&mut check, &object["metadata"]);
     ownership::leftovers(&mut check, &object["metadata"]);
     limited(check.warnings)
@@ -63,6 +62,31 @@ pub fn ineffective_settings(
         );
     }
     limited(warnings)
+}
+
+/// Returns the warnings about the objects that belong to no cluster.
+pub fn ineffective_outside_clusters<'a>(
+    machines: impl Iterator<Item = &'a Machine>,
+    configurations: impl Iterator<Item = &'a NixosConfiguration>,
+    syncs: impl Iterator<Item = &'a GitSync>,
+) -> Vec<String> {
+    let machines = machines.filter(|it| it.spec.node.is_some() || it.spec.power.is_some());
+    let objects = (machines.map(|it| ("Machine", &it.metadata, json!(it.spec))))
+        .chain(configurations.map(|it| ("NixosConfiguration", &it.metadata, json!(it.spec))))
+        .chain(syncs.map(|it| ("GitSync", &it.metadata, json!(it.spec))))
+        .filter(|it| {
+            !it.1
+                .labels
+                .iter()
+                .any(|it| it.contains_key(labels::CLUSTER))
+        });
+    let warnings = objects.flat_map(|(kind, metadata, spec)| {
+        let name = metadata.name.as_deref().unwrap_or_default();
+        let own = ineffective_fields(&json!({"kind": kind, "metadata": metadata, "spec": spec}));
+        own.into_iter()
+            .map(move |it| format!("{kind} {name}: {it}"))
+    });
+    limited(warnings.collect())
 }
 
 fn limited(mut warnings: Vec<String>) -> Vec<String> {

@@ -5,8 +5,20 @@ use serde_json::Value;
 
 use super::Check;
 
-/// The fields of a cluster that switch a feature on by being set.
-const SWITCHES: [&str; 3] = ["remediation", "backup", "rollout.harmlessChanges"];
+/// The fields that switch a feature on by being set, and the advice for one without a value.
+fn switches(kind: &Value) -> (&'static [&'static str], &'static str) {
+    match kind.as_str() {
+        Some("KubernetesCluster") => (
+            &["remediation", "backup", "rollout.harmlessChanges"],
+            "write {} to switch it on",
+        ),
+        Some("GitSync") => (
+            &["verify", "webhook", "decryption"],
+            "add its fields, or remove it",
+        ),
+        _ => (&[], ""),
+    }
+}
 
 fn managers(metadata: &Value) -> impl Iterator<Item = &Value> {
     let all = metadata["managedFields"].as_array().into_iter().flatten();
@@ -42,13 +54,14 @@ pub(super) fn empty_labels(check: &mut Check<'_>, metadata: &Value) {
 }
 
 /// Warns about a switch that was written without a value.
-pub(super) fn empty_switches(check: &mut Check<'_>, metadata: &Value) {
+pub(super) fn empty_switches(check: &mut Check<'_>, kind: &Value, metadata: &Value) {
+    let (paths, advice) = switches(kind);
     let [synced, applied] = [
         SYNCED_FIELDS,
         "kubectl.kubernetes.io/last-applied-configuration",
     ]
     .map(|it| record(metadata, it));
-    for path in SWITCHES {
+    for &path in paths {
         let is_written = check.find(path).is_some()
             || synced["empty"]
                 .as_array()
@@ -59,7 +72,7 @@ pub(super) fn empty_switches(check: &mut Check<'_>, metadata: &Value) {
                     .is_some()
             });
         if is_written && check.get(path).is_null() {
-            check.warn(path, "has no value, so it is off; write {} to switch it on");
+            check.warn(path, &format!("has no value, so it is off; {advice}"));
         }
     }
 }

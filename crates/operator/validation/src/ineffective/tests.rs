@@ -48,6 +48,21 @@ const CONFIGURATIONS: &str = r#"
 {"activation": {"rollback": false, "rebootAfterLockout": true}} activation.rebootAfterLockout has no effect
 "#;
 
+const OPERATIONS: &str = r#"
+{"type": "Reboot", "renewCertificates": true} renewCertificates has no effect
+{"type": "Reboot", "immediate": true} immediate has no effect
+{"type": "Reboot", "netboot": true} netboot has no effect
+{"type": "PowerOff", "haltedAt": "2027-01-01T00:00:00Z"} haltedAt has no effect
+{"type": "DefragmentEtcd", "drain": true} drain has no effect
+{"type": "PowerCycle", "drain": true, "netboot": true, "immediate": true}
+"#;
+
+const SYNCS: &str = r#"
+{"verify": null} verify has no value
+{"webhook": null} webhook has no value
+{"verify": {"publicKeys": ["a"]}}
+"#;
+
 fn assert_warns(object: &Value, start: &str) {
     let warnings = ineffective_fields(object);
     assert_eq!(
@@ -69,6 +84,8 @@ fn each_value_without_an_effect_has_its_warning() {
         ("KubernetesCluster", CLUSTERS),
         ("Machine", MACHINES),
         ("NixosConfiguration", CONFIGURATIONS),
+        ("MachineOperation", OPERATIONS),
+        ("GitSync", SYNCS),
     ] {
         for line in table.trim().lines() {
             let (spec, start) = line.split_at(line.rfind('}').unwrap() + 1);
@@ -134,4 +151,15 @@ fn groups_and_domains_do_not_read_the_labels_of_the_node() {
     );
     machine.metadata.labels = Some([("rack".to_owned(), "a".to_owned())].into());
     assert_eq!(problems(&machine), ["the worker group second is empty"]);
+}
+
+#[test]
+fn a_machine_is_reported_by_itself_until_a_cluster_claims_it() {
+    let spec = json!({"node": {"labels": {"kubernetes.io/os": "a"}}});
+    let mut machine = Machine::new("w", serde_json::from_value(spec).unwrap());
+    let warnings =
+        |it: &Machine| ineffective_outside_clusters([it].into_iter(), [].iter(), [].iter());
+    assert!(warnings(&machine)[0].starts_with("Machine w: spec.node.labels"));
+    machine.metadata.labels = Some([(labels::CLUSTER.to_owned(), "home".to_owned())].into());
+    assert!(warnings(&machine).is_empty());
 }

@@ -1,11 +1,16 @@
 //! `nico stop`, `nico start`, and the drain of one machine.
 
+use std::sync::Arc;
+
+use kube::ResourceExt;
 use nico_api::kubernetes_cluster::Phase;
+use nico_api::labels;
 use nico_api::machine_operation::OperationType::{Maintenance, Reboot};
 
 use super::power::{blockers, cuts, is_ready, play};
 use super::{K0s, K3s, Kubeadm, run, world_after};
 use crate::events::{Event, Quality, Setup};
+use crate::world::World;
 
 #[test]
 fn a_cluster_stops_in_order_and_returns_by_command_or_by_hand() {
@@ -100,5 +105,39 @@ fn a_machine_in_maintenance_stays_drained_and_counts_as_unavailable() {
             world.clusters[0].nodes.values().all(|it| !it.unschedulable)
                 && world.hosts.values().any(|it| it.boots > 0)
         );
+    }
+}
+
+#[test]
+fn a_rollout_waits_for_a_damaged_record_and_does_not_overwrite_it() {
+    for key in [
+        labels::STOP,
+        labels::REMEDIATION,
+        labels::POWER_SWITCH,
+        labels::MANAGED_SETTINGS,
+    ] {
+        let replace = |world: &mut World, value: Option<&str>| {
+            let cluster = &mut world.clusters[0];
+            let annotations = match key {
+                labels::STOP => cluster.object.annotations_mut(),
+                labels::MANAGED_SETTINGS => {
+                    &mut Arc::make_mut(&mut cluster.nodes.values_mut().next().unwrap().settings)
+                        .annotations
+                }
+                _ => Arc::make_mut(world.machines.values_mut().next().unwrap()).annotations_mut(),
+            };
+            let before = annotations.remove(key);
+            annotations.extend(value.map(|it| (key.to_owned(), it.to_owned())));
+            before
+        };
+        let starts = |world: &World| Vec::from_iter(world.hosts.values().map(|it| it.up_at));
+        let mut world = world_after(&Setup::one_cluster(K3s, 3, 2), &[Event::UseRemediation]);
+        let before = starts(&world);
+        replace(&mut world, Some("{"));
+        play(&mut world, &[Event::Push(0, Quality::Good), run(20, 15)]);
+        assert_eq!(starts(&world), before, "{key}");
+        assert_eq!(replace(&mut world, None).as_deref(), Some("{"), "{key}");
+        play(&mut world, &[run(100, 15)]);
+        assert!(is_ready(&world) && starts(&world) != before, "{key}");
     }
 }

@@ -24,6 +24,7 @@ pub(super) fn notices(subject: &Subject<'_>, of_machines: &[Notice]) -> Vec<Noti
         }
     }
     notices.extend(unreadable_record(subject));
+    notices.extend(unreadable_stop(subject));
     notices.extend(unconfirmed_version(subject));
     notices
 }
@@ -39,6 +40,20 @@ fn unreadable_record(subject: &Subject<'_>) -> Option<Notice> {
         machines: vec![machine],
         next_step: "Correct or remove the annotation. No healthy node is changed until then."
             .to_owned(),
+        ..Notice::default()
+    })
+}
+
+fn unreadable_stop(subject: &Subject<'_>) -> Option<Notice> {
+    Some(Notice {
+        cause: subject.cluster.unreadable_stop()?.cause,
+        level: Level::Error,
+        reason: BlockerReason::RecordUnreadable.to_string(),
+        what: "the record of a stop is damaged".to_owned(),
+        next_step: format!(
+            "Switch all hosts on, and remove the cluster's annotation `{}`. Nothing is changed or repaired until then.",
+            nico_api::labels::STOP
+        ),
         ..Notice::default()
     })
 }

@@ -33,6 +33,11 @@ pub fn report(snapshot: &Snapshot, now: Timestamp) -> StatusReport {
         syncs: snapshot.syncs.iter().map(GitSync::summary).collect(),
         server_failure: snapshot.server.failure.clone(),
         server_warnings: snapshot.server.warnings.clone(),
+        warnings: nico_validation::ineffective_outside_clusters(
+            snapshot.machines.iter(),
+            snapshot.configurations.iter(),
+            snapshot.syncs.iter(),
+        ),
     }
 }
 

@@ -35,6 +35,13 @@ pub fn of_status(report: &StatusReport, width: usize) -> Vec<Line> {
     }
     lines.extend(unread(&report.unread, width));
     lines.extend(operator(report.operator.as_deref(), width));
+    for warning in &report.warnings {
+        lines.extend(list(
+            "",
+            &[Span::new(Tone::Busy, format!("Warning: {warning}"))],
+            width,
+        ));
+    }
     for warning in &report.server_warnings {
         let text = format!("Server warning: {warning}");
         lines.extend(list("", &[Span::new(Tone::Busy, text)], width));

@@ -29,6 +29,7 @@ impl Reports<'_> {
         html! {
             @for cluster in clusters { (cluster.notices(true, |_| true)) }
             @for sync in syncs.filter(|it| matches!(it.severity, Severity::Warning | Severity::Error)) { (self.sync_problem(sync)) }
+            @for warning in &self.status.warnings { (notice(Tone::Plain, warning, &html! {})) }
             @for machine in machines.iter().take(MAX_MACHINES) {
                 @let reason = machine.reasons.first().unwrap_or(&machine.state);
                 @let about = html! { p { "Machine " (link("machines", &machine.namespace, &machine.name)) " · " (Text(&machine.state)) } };

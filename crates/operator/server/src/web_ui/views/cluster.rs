@@ -226,7 +226,7 @@ impl<'a> Cluster<'a> {
             section: Some(Section::Clusters),
             badge: self.badge(),
             subtitle: html! {
-                @if let Some(url) = repository::url(self.object, self.reports.settings) { span.i-branch { (Text(&without_user(url))) } }
+                @if let Some(url) = repository::url(self.object, self.reports.settings) { span.i-branch { (Text(&nico_git::without_user_information(url))) } }
                 @if let Some(branch) = branch { " · " (Text(branch)) }
             },
             actions: session.form(&base, &buttons),
@@ -270,12 +270,4 @@ impl<'a> Cluster<'a> {
 /// Says that a list of `total` items was cut off.
 pub(super) fn more(total: usize) -> Markup {
     html! { @if total > MAX_SECTION_ROWS { small { "The first " (MAX_SECTION_ROWS) " of " (total) } } }
-}
-
-/// Removes the user from a URL, because it can be a token.
-fn without_user(url: &str) -> String {
-    match url.split_once("://") {
-        Some((scheme, rest)) => format!("{scheme}://{}", rest.rsplit('@').next().unwrap_or(rest)),
-        None => url.to_owned(),
-    }
 }
