@@ -12,7 +12,7 @@ use super::node_has;
 use crate::recovery::cluster::{Cluster, Kind};
 
 /// Acknowledges writes at once, and stores them only in a graceful shutdown.
-const DATABASE: &str = r"
+const DATABASE: &str = r#"
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: db}
@@ -36,7 +36,15 @@ spec:
               trap 'done=yes' TERM
               until [ $done ]; do writes=$writes.; echo $writes >acknowledged; sleep 1; done
               sleep 5; echo $writes >stored
-";
+          env: [{name: OWN, value: exec}]
+          lifecycle: {preStop: {exec: {command: [sh, -c, 'cd /data && echo "$OWN $0" >exec', "$(id) \"\\n' ä\n"]}}}
+        - name: web
+          image: localhost/sandbox/busybox:1
+          volumeMounts: [{name: data, mountPath: /data}]
+          command: [sh, -c, 'trap exit TERM; sleep 999 | nc -l -p 81 | while read -r l; do echo "$l" >>/data/get; [ ${#l} != 1 ] || killall nc; done & wait']
+          ports: [{name: other, containerPort: 80}, {name: admin, containerPort: 81}]
+          lifecycle: {preStop: {httpGet: {port: admin, path: '/quit?a&b', httpHeaders: [{name: Why, value: port}]}}}
+"#;
 
 async fn are_off(cluster: &mut Cluster<'_>) -> Result<()> {
     for name in [&cluster.control_plane[..], cluster.workers].concat() {
@@ -122,6 +130,12 @@ async fn kubeadm_or_the_real_k3s_keeps_every_write_across_a_stop() -> Result<()>
                     .map(Some)
             })
             .await?;
+            let hooks = cluster.on("w-01", "cat /var/lib/db/exec /var/lib/db/get")?;
+            ensure!(
+                hooks.starts_with("exec $(id) \"\\n' ä\n\nGET /quit?a&b ")
+                    && hooks.contains("Why: port"),
+                "{hooks}"
+            );
             let stored = cluster.kubectl("cp-02", "get configmaps -o name").await? + "\n";
             ensure!(writes > 0 && (0..writes).all(|it| stored.contains(&format!("/write-{it}\n"))));
             ensure!(

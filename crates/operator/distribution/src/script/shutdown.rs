@@ -16,6 +16,7 @@ pub fn schedule(time: Duration) -> String {
         &[
             RESTART,
             include_str!("pods.sh"),
+            include_str!("pre_stop.sh"),
             include_str!("shutdown.sh"),
         ],
         r#""$@""#,

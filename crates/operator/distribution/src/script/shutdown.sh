@@ -1,16 +1,20 @@
 # shellcheck shell=sh disable=SC2034,SC2154
-# Shuts a host down with its cluster. Follows restart.sh and pods.sh, and runs from a file.
+# Shuts a host down with its cluster. Follows restart.sh, pods.sh and pre_stop.sh, and runs from a file.
 #
 # The kubelet stops before the containers do. So their Pods stay bound to the Node, and start again at the next boot.
 
 # A line for each container: its process, namespace, stop signal and grace period, and whether it is privileged.
 containers=${0%/*}/containers
 
+# usage: locate_container PID
+locate_container() {
+  shim=$root/proc/$(sed -n 's/^PPid:.//p' "$root/proc/$1/status")
+  bundle=$(grep -lsx "$1" "$shim"/cwd/../*/init.pid) && bundle=${bundle%/*}
+}
+
 # usage: describe_container PID
 describe_container() {
-  shim=$root/proc/$(sed -n 's/^PPid:.//p' "$root/proc/$1/status")
-  bundle=$(grep -lsx "$1" "$shim"/cwd/../*/init.pid) || return 0
-  bundle=${bundle%/*}
+  locate_container "$1" || return 0
   ! grep -q '"io.kubernetes.cri.container-type":"sandbox"' "$bundle/config.json" || return 0
   namespace=$(value_of 'io.kubernetes.cri.sandbox-namespace' "$(cat "$bundle/config.json")")
   rights=ordinary
@@ -19,6 +23,7 @@ describe_container() {
   # shellcheck disable=SC2086
   details=$(timeout 5 $ctr --address "$socket" --namespace k8s.io containers info "${bundle##*/}" 2>/dev/null)
   details=$details$(values_of '"value' "$details" | base64 -d 2>/dev/null | tr -d '\0')
+  case $details in *preStopHandler*) printf '%s\n' "$details" >"$containers-$1" ;; esac
   signal=$(value_of '"StopSignal' "$details")
   grace_period=$(value_of io.kubernetes.pod.terminationGracePeriod "$details")
   signal=${signal#SIG}
@@ -50,6 +55,19 @@ stop_kubelet() {
   mv "$containers.$$" "$containers"
 }
 
+# As with the kubelet, the hook is part of the grace period, and leaves two seconds. Of a period that is cut short, it gets half.
+end_container() {
+  hook_period=$grace_period
+  [ "$grace_period" -le "$left" ] || grace_period=$left hook_period=$((left / 2))
+  if [ "$hook_period" -gt 0 ] && is_running "$pids" && mv "$containers-$pids" "$containers-$pids.begun"; then
+    began=$(date +%s)
+    pre_stop "$pids" "$hook_period" "$containers-$pids.begun"
+    grace_period=$((grace_period + began - $(date +%s)))
+    [ "$grace_period" -ge 2 ] || grace_period=2
+  fi
+  kill "-$signal" "$pids" && end_after_grace_period
+}
+
 # usage: end_containers workloads|all
 # A namespace with a privileged container may provide the network or the volumes of the others, also to other hosts.
 end_containers() {
@@ -59,8 +77,7 @@ end_containers() {
     if [ "$1" = workloads ] && { [ "$namespace" = kube-system ] || grep -q " $namespace .* privileged" "$containers"; }; then
       continue
     fi
-    [ "$grace_period" -le "$left" ] || grace_period=$left
-    { kill "-$signal" "$pids" && end_after_grace_period; } 2>/dev/null &
+    end_container >/dev/null 2>&1 &
   done <"$containers"
   wait
   timeout 10 sync
