@@ -24,7 +24,7 @@ const OBJECTS: TableDefinition<'_, &str, (Revision, &[u8])> = TableDefinition::n
 /// Numbers about the whole.
 const NUMBERS: TableDefinition<'_, &str, u64> = TableDefinition::new("numbers");
 /// The database is only written to: reads are those of [`Memory`](crate::Memory).
-const CACHE_BYTES: usize = 4 * 1024 * 1024;
+const CACHE_BYTES: usize = 1024 * 1024;
 
 /// A directory cannot be used.
 #[derive(Debug, thiserror::Error)]

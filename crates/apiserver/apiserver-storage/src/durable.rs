@@ -2,7 +2,8 @@
 //!
 //! Reads, watches and the history are those of [`Memory`]; every write is in the database, and
 //! on the disk, before anybody sees it. One thread writes: what comes in while it waits for the
-//! disk is written together next time, so that many writers do not wait in turn.
+//! disk is written together next time, so that many writers do not wait in turn. The exception are
+//! [heartbeats](Durable::open_with_heartbeats).
 //!
 //! After a failed write, such as on a full disk, all writes are refused until the disk has room and
 //! the database has been reopened. Reads continue meanwhile.
@@ -10,7 +11,7 @@
 //! The revision goes on where it was. The history does not outlive the process: a watch from an
 //! older revision than the last one gets [`StorageError::Compacted`].
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::error::Error;
 use std::fs::File;
 use std::io::{self, Read};
@@ -35,6 +36,13 @@ const RECOVERY_INTERVAL: Duration = Duration::from_secs(1);
 /// Writes resume once this many bytes fit on the disk. Without a margin, small writes would succeed
 /// and large ones fail in turn.
 const RECOVERY_SPACE: u64 = 1024 * 1024;
+/// The time for which heartbeats stay in memory alone.
+const FLUSH_INTERVAL: Duration = Duration::from_mins(30);
+/// The database counts this many revisions ahead, so that those of lost heartbeats are never used again.
+const RESERVE: Revision = 100_000;
+
+/// Takes a key, its old value and its new one.
+type IsHeartbeat = fn(&str, &[u8], &[u8]) -> bool;
 
 /// Keeps everything in memory, and every write in a directory as well.
 #[derive(Debug)]
@@ -112,7 +120,31 @@ impl Durable {
         history: usize,
         cipher: Option<Arc<dyn Cipher>>,
     ) -> Result<Self, OpenError> {
-        let (database, content) = Database::open(directory, cipher.clone())?;
+        Self::open_with_heartbeats(directory, history, cipher, None)
+    }
+
+    /// As [`Self::open_with_cipher`]. An update for which `is_heartbeat(key, old, new)` holds is acknowledged before it is on the
+    /// disk, so a crash may lose it. Each value that can have heartbeats therefore gets a new revision here.
+    ///
+    /// # Errors
+    /// As [`Self::open`].
+    pub fn open_with_heartbeats(
+        directory: &Path,
+        history: usize,
+        cipher: Option<Arc<dyn Cipher>>,
+        is_heartbeat: Option<IsHeartbeat>,
+    ) -> Result<Self, OpenError> {
+        let (database, mut content) = Database::open(directory, cipher.clone())?;
+        if let Some((revision, is_heartbeat)) = content.revision.as_mut().zip(is_heartbeat) {
+            for entry in content
+                .entries
+                .iter_mut()
+                .filter(|it| is_heartbeat(&it.key, &it.value, &it.value))
+            {
+                *revision += 1;
+                entry.revision = *revision;
+            }
+        }
         let memory = Arc::new(Memory::restored(content.revision, content.entries, history));
         let (queue, writes) = mpsc::channel();
         let writer = Writer {
@@ -121,6 +153,10 @@ impl Durable {
             database: Some(database),
             memory: memory.clone(),
             failure: watch::Sender::new(None),
+            is_heartbeat,
+            reserved: 0,
+            unsaved: HashSet::new(),
+            flushed: Instant::now(),
         };
         let failure = writer.failure.subscribe();
         let writer = std::thread::Builder::new()
@@ -164,6 +200,12 @@ struct Writer {
     database: Option<Database>,
     memory: Arc<Memory>,
     failure: watch::Sender<Option<String>>,
+    is_heartbeat: Option<IsHeartbeat>,
+    /// The newest revision that a heartbeat may have.
+    reserved: Revision,
+    /// The keys whose last heartbeat may be missing on the disk.
+    unsaved: HashSet<String>,
+    flushed: Instant,
 }
 
 impl Writer {
@@ -190,14 +232,17 @@ impl Writer {
                 Ok(first) => {
                     let batch = std::iter::once(first).chain(writes.try_iter());
                     self.write(batch.take(BATCH).collect());
+                    if self.flushed.elapsed() > FLUSH_INTERVAL {
+                        self.flush();
+                    }
                 }
                 Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => return,
+                Err(RecvTimeoutError::Disconnected) => return self.flush(),
             }
         }
     }
 
-    fn write(&self, batch: Vec<Write>) {
+    fn write(&mut self, batch: Vec<Write>) {
         let mut found: HashMap<String, Expected> = HashMap::new();
         let mut revision = self.memory.newest();
         let (mut accepted, mut refused) = (Vec::new(), Vec::new());
@@ -233,16 +278,56 @@ impl Writer {
     }
 
     /// Stores writes, or returns the reason why that is not possible.
-    fn commit(&self, writes: &[(Revision, Write)]) -> Option<String> {
+    fn commit(&mut self, writes: &[(Revision, Write)]) -> Option<String> {
         let (newest, _) = writes.last()?;
+        let is_heartbeat = |it: &Write| {
+            Some(self.is_heartbeat?(
+                &it.key,
+                &self.memory.entry(&it.key)?.value,
+                it.value.as_ref()?,
+            ))
+        };
+        if *newest <= self.reserved && writes.iter().all(|it| is_heartbeat(&it.1) == Some(true)) {
+            self.unsaved
+                .extend(writes.iter().map(|it| it.1.key.clone()));
+            return None;
+        }
+        self.store(
+            *newest,
+            writes
+                .iter()
+                .map(|(revision, it)| (&*it.key, *revision, it.value.as_deref())),
+        )
+    }
+
+    /// Stores the last heartbeats. After a failure, the recovery does that.
+    fn flush(&mut self) {
+        self.flushed = Instant::now();
+        let entries = Vec::from_iter(self.unsaved.drain().filter_map(|it| self.memory.entry(&it)));
+        if !entries.is_empty() {
+            self.store(
+                self.memory.newest(),
+                entries
+                    .iter()
+                    .map(|it| (&*it.key, it.revision, Some(&*it.value))),
+            );
+        }
+    }
+
+    fn store<'a>(
+        &mut self,
+        newest: Revision,
+        values: impl Iterator<Item = (&'a str, Revision, Option<&'a [u8]>)>,
+    ) -> Option<String> {
         let failure = self.failure.borrow().clone();
         let (None, Some(database)) = (&failure, &self.database) else {
             return failure;
         };
-        let values = writes
-            .iter()
-            .map(|(revision, it)| (&*it.key, *revision, it.value.as_deref()));
-        let cause = match database.store(*newest, values).err()? {
+        self.reserved = newest + self.is_heartbeat.map_or(0, |_| RESERVE);
+        let error = database.store(self.reserved, values).err()?;
+        // Heartbeats fail too from now on, so that a leader that can record nothing pauses.
+        self.reserved = 0;
+        let cause = match error {
             redb::Error::Io(error) => error.to_string(),
             other => other.to_string(),
         };

@@ -90,6 +90,10 @@ impl Memory {
         self.lock().entries.values().cloned().collect()
     }
 
+    pub(super) fn entry(&self, key: &str) -> Option<Stored> {
+        self.lock().entries.get(key).cloned()
+    }
+
     /// What a write of a key must expect at the moment.
     pub(super) fn found(&self, key: &str) -> Expected {
         expectation(self.lock().entries.get(key))
@@ -162,7 +166,7 @@ impl State {
         self.history_bytes += bytes_before(&change);
         self.history.push_back(Arc::new(change));
         // A shorter history also has fewer bytes, and still room for several of the largest objects.
-        let most_bytes = HISTORY_BYTES / HISTORY * limit.clamp(HISTORY / 4, HISTORY);
+        let most_bytes = HISTORY_BYTES / HISTORY * limit.clamp(HISTORY / 8, HISTORY);
         while (self.history.len() > limit || self.history_bytes > most_bytes)
             && let Some(forgotten) = self.history.pop_front()
         {
@@ -222,7 +226,7 @@ impl Storage for Memory {
     }
 
     async fn get(&self, key: &str) -> Result<Option<Stored>, StorageError> {
-        Ok(self.lock().entries.get(key).cloned())
+        Ok(self.entry(key))
     }
 
     async fn list(

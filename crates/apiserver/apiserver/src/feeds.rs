@@ -26,7 +26,7 @@ pub const PIECE: usize = 64 * 1024;
 /// sent at once.
 pub const PIECE_INTERVAL: Duration = Duration::from_millis(5);
 /// How many bytes are kept for those who are a little behind. Others make theirs themselves.
-const LIMIT: usize = 4 * 1024 * 1024;
+const LIMIT: usize = 8 * PIECE;
 /// What keeping a piece costs beside its bytes, roughly.
 const OVERHEAD: usize = 256;
 

@@ -283,6 +283,50 @@ async fn a_directory_keeps_what_was_answered_even_if_the_process_is_killed() {
 }
 
 #[tokio::test]
+async fn a_kill_loses_only_heartbeats_and_no_revision_goes_back() {
+    let open = |path: &std::path::Path| {
+        Durable::open_with_heartbeats(path, 8, None, Some(|key, _, _| key == "lease")).unwrap()
+    };
+    let directory = tempfile::tempdir().unwrap();
+    let storage = open(directory.path());
+    let mut revisions = [
+        create(&storage, "data").await,
+        create(&storage, "lease").await,
+    ];
+    for (index, value, expected) in [
+        (1, "2", ["data=1", "lease=1"]),
+        (0, "2", ["data=2", "lease=1"]),
+        (1, "3", ["data=2", "lease=1"]),
+    ] {
+        let write = storage.write(
+            ["data", "lease"][index],
+            Expected::Revision(revisions[index]),
+            text(value),
+        );
+        revisions[index] = write.await.unwrap();
+        let copy = tempfile::tempdir().unwrap();
+        std::fs::copy(
+            directory.path().join("objects.redb"),
+            copy.path().join("objects.redb"),
+        )
+        .unwrap();
+        let page = open(copy.path()).list("", None, None, None).await.unwrap();
+        assert_eq!(show(&page.entries), expected);
+        assert_eq!(
+            [page.entries[0].revision, page.entries[1].revision],
+            [revisions[0], page.revision]
+        );
+        assert!(page.revision > revisions[index]);
+    }
+    drop(storage);
+    let page = open(directory.path())
+        .list("", None, None, None)
+        .await
+        .unwrap();
+    assert_eq!(show(&page.entries), ["data=2", "lease=3"]);
+}
+
+#[tokio::test]
 async fn many_writers_to_a_directory_are_all_served_once() {
     let folder = tempfile::tempdir().unwrap();
     let storage = Arc::new(Durable::open(folder.path()).unwrap());

@@ -66,11 +66,13 @@ impl Lists {
         match fields {
             ["filesystem", source, mount_point, size, used] => {
                 if let (Some(source), Some(mount_point)) = (text(source), text(mount_point)) {
+                    // Otherwise each line in the host's log would change the Machine.
+                    let step = (scaled(size, KIB).unwrap_or_default() / 2000).next_power_of_two();
                     let filesystem = Filesystem {
                         source,
                         mount_point,
                         size_bytes: scaled(size, KIB),
-                        used_bytes: scaled(used, KIB),
+                        used_bytes: scaled(used, KIB).map(|it| it - it % step),
                     };
                     push(&mut self.filesystems, filesystem);
                 }

@@ -5,6 +5,7 @@
 
 mod encrypt;
 mod files;
+mod heartbeats;
 
 use std::fs::{self, File, OpenOptions, Permissions, TryLockError};
 use std::io::{self, ErrorKind, Write};
@@ -47,7 +48,7 @@ const RESTORED: &str = "objects.restored";
 
 /// Number of changes that are kept for watches to catch up on. It is small because few clients
 /// watch, and each change retains an old version of an object.
-const HISTORY: usize = 2048;
+const HISTORY: usize = 1024;
 
 /// Number of backups to keep of each kind: daily, after a change, and before an upgrade.
 const BACKUPS_TO_KEEP: usize = 7;
@@ -318,10 +319,11 @@ impl DataDirectory {
 
     pub(crate) fn database(&self) -> Result<Durable, Error> {
         let directory = self.locate(DATABASE).with_file_name("");
-        Ok(Durable::open_with_cipher(
+        Ok(Durable::open_with_heartbeats(
             &directory,
             HISTORY,
             self.cipher()?,
+            Some(heartbeats::is_heartbeat),
         )?)
     }
 

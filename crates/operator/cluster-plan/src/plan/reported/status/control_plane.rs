@@ -41,7 +41,21 @@ impl Report<'_> {
     }
 
     pub(super) fn etcd(&self) -> Option<EtcdClusterStatus> {
-        self.inventory.etcd.as_ref()?.status()
+        let mut etcd = self.inventory.etcd.as_ref()?.status()?;
+        // Growth counts from a thousandth of the quota, so that an idle cluster does not write its status.
+        let last = self
+            .observed
+            .cluster
+            .status
+            .as_ref()
+            .and_then(|it| it.etcd.as_ref()?.size_bytes);
+        if let (Some(size), Some(last), Some(quota)) =
+            (&mut etcd.size_bytes, last, etcd.quota_bytes)
+            && (last..last.saturating_add(quota / 1000)).contains(size)
+        {
+            *size = last;
+        }
+        Some(etcd)
     }
 
     fn observed_etcd(&self) -> Option<&Membership> {
