@@ -7,6 +7,9 @@ use nico_api::Machine;
 use nico_runtime::category::{Categorized, Category};
 use nico_ssh::{Access, AccessError, ConnectError, Deadlines, RunError};
 
+/// Longer than the interval between the inspections of an idle cluster.
+const MAX_IDLE: Duration = Duration::from_mins(2);
+
 /// A POSIX shell script, given to `sh` on its standard input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Script<'a>(pub &'a str);
@@ -70,11 +73,16 @@ impl SshHosts {
 #[async_trait]
 impl Hosts for SshHosts {
     async fn run(&self, machine: &Machine, script: Script<'_>) -> Result<Output, HostError> {
-        let session = Box::pin(self.access.resume(machine, &self.deadlines)).await?;
+        let session = match self.access.resume_reading(machine).await {
+            Some(session) => session,
+            None => Box::pin(self.access.resume(machine, &self.deadlines)).await?,
+        };
         let output = session
             .run_as_root("sh -s", script.0.as_bytes(), self.run_timeout)
             .await?;
-        self.access.keep(session);
+        if let Some(session) = self.access.keep_for_reading(machine, session, MAX_IDLE) {
+            self.access.keep(session);
+        }
         Ok(output)
     }
 

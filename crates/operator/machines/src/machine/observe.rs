@@ -21,6 +21,7 @@ use tokio::time::{Instant, timeout};
 
 use super::duplicates::{Duplicate, Ids};
 use super::probe_error::{ProbeError, describe, reason};
+use super::schedule;
 use super::settings::Settings;
 use crate::departure;
 use crate::facts::{self, identity::Identity};
@@ -96,6 +97,8 @@ pub(super) struct Failure {
 /// The optional parts of a probe.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ProbeOptions {
+    /// Log in, even if the session of the last probe is still open.
+    pub(super) login: bool,
     /// Gather all facts, even if the running system is unchanged.
     pub(super) facts: bool,
     /// Also run `nixos-facter`, which takes several seconds.
@@ -132,6 +135,7 @@ impl Slot {
 pub(super) struct Prober {
     access: Access,
     deadlines: Deadlines,
+    interval: Duration,
     slots: Arc<Semaphore>,
     metrics: MachineMetrics,
 }
@@ -144,6 +148,7 @@ impl Prober {
                 connect: settings.probe_connect_timeout,
                 total: settings.probe_timeout,
             },
+            interval: settings.discovery_interval,
             slots: Arc::new(Semaphore::new(settings.probe_concurrency)),
             metrics,
         }
@@ -213,6 +218,12 @@ impl Prober {
     ) -> Result<Contact, ProbeError> {
         let target = self.access.target(machine).await;
         let target = target.map_err(ConnectError::from)?;
+        let kept = Box::pin(self.contact_again(&target, machine, options));
+        let (contact, slot) = slot.hold_for(SLOT_LIMIT_IN_SESSION, kept).await;
+        if let Some(contact) = contact {
+            return Ok(contact);
+        }
+        let slot = slot.unwrap_or(Slot { _permit: None });
         let connecting = dial(&target, &self.deadlines);
         let (line, slot) = slot.hold_for(SLOT_LIMIT_CONNECTING, connecting).await;
         let line = line?;
@@ -223,6 +234,40 @@ impl Prober {
         // Boxed to keep this future small, because many probes may be waiting to connect.
         let session = Box::pin(self.contact_over(line, &target, machine, options));
         slot.hold_for(SLOT_LIMIT_IN_SESSION, session).await.0
+    }
+
+    /// Probes over the session of the last probe. After any failure, and on a host with another system, only a login counts.
+    async fn contact_again(
+        &self,
+        target: &Target,
+        machine: &Machine,
+        options: ProbeOptions,
+    ) -> Option<Contact> {
+        let is_trusted = |it: &Session| matches!(&target.host_keys, HostKeys::Pinned(keys) if keys.iter().any(|key| key.key_data() == it.host_key().key_data()));
+        let session = self
+            .access
+            .resume_reading(machine)
+            .await
+            .filter(|it| !options.login && is_trusted(it))?;
+        let contact = self.query(&session, target, machine, options).await.ok();
+        let contact = contact.filter(|it| !are_facts_outdated(machine, &it.identity))?;
+        self.put_away(machine, session).await;
+        Some(contact)
+    }
+
+    /// Keeps the session to a node, unless the next probe has to log in.
+    async fn put_away(&self, machine: &Machine, session: Session) {
+        let unused = match machine.label(labels::CLUSTER).is_some()
+            && schedule::may_skip_login(session.age(), self.interval)
+        {
+            true => self
+                .access
+                .keep_for_reading(machine, session, self.interval * 2),
+            false => Some(session),
+        };
+        if let Some(session) = unused {
+            session.close().await;
+        }
     }
 
     /// Runs the probe's session. If the host key has changed and the new key may be trusted (for
@@ -258,7 +303,7 @@ impl Prober {
         }
     }
 
-    /// Logs in, runs the probe's commands and closes the session.
+    /// Logs in, and runs the probe's commands.
     async fn run_session(
         &self,
         line: Line,
@@ -267,8 +312,20 @@ impl Prober {
         options: ProbeOptions,
     ) -> Result<Contact, ProbeError> {
         let session = line.log_in(target).await?;
+        let contact = self.query(&session, target, machine, options).await?;
+        self.put_away(machine, session).await;
+        Ok(contact)
+    }
+
+    async fn query(
+        &self,
+        session: &Session,
+        target: &Target,
+        machine: &Machine,
+        options: ProbeOptions,
+    ) -> Result<Contact, ProbeError> {
         let timeout = self.deadlines.total;
-        let current = Identity::query(&session, timeout).await?;
+        let current = Identity::query(session, timeout).await?;
         if !current.success() {
             let stderr = String::from_utf8_lossy(&current.stderr).trim().to_owned();
             return Err(ProbeError::Shell {
@@ -276,26 +333,25 @@ impl Prober {
                 stderr,
             });
         }
-        let managed = self.access.check_manager(machine, &session).await;
+        let managed = self.access.check_manager(machine, session).await;
         managed.map_err(ConnectError::from)?;
         let identity = Identity::parse(&current.stdout);
         let scan = if options.facts || are_facts_outdated(machine, &identity) {
-            let mut scan = scan(&session, options.facter, timeout).await?;
+            let mut scan = scan(session, options.facter, timeout).await?;
             if machine.label(labels::CLUSTER).is_some() {
-                scan.certificate = certificate(&session, timeout).await;
+                scan.certificate = certificate(session, timeout).await;
             }
             Some(scan)
         } else {
             None
         };
         let leftovers = if options.leftovers {
-            departure::leftovers(&session).await.ok()
+            departure::leftovers(session).await.ok()
         } else {
             None
         };
         let host_key = session.host_key().clone();
         let jump_host_keys = session.jump_host_keys();
-        session.close().await;
         let trusted = match &target.host_keys {
             HostKeys::Pinned(keys) => keys.iter().map(fingerprint).collect(),
             HostKeys::FirstUse => vec![fingerprint(&host_key)],

@@ -81,6 +81,7 @@ pub(super) fn options(
         status.is_some_and(|status| condition::is_true(&status.conditions, HARDWARE_INSPECTED));
     let reported = status.is_some_and(|status| status.nix_facter_result.is_some());
     ProbeOptions {
+        login: changed,
         facts: changed || !fresh || !inspected,
         facter: changed || !reported,
         leftovers: claim::has_leftovers(machine),

@@ -158,6 +158,13 @@ pub(super) fn until_next(now: Timestamp, interval: Duration, phase: f64) -> Dura
     Duration::from_secs_f64(wait)
 }
 
+/// Whether the next probe may use a session that has this age now. Only a login finds a lock-out, so there is one in each fifth
+/// probe, and at least every five minutes.
+pub(super) fn may_skip_login(age: Duration, interval: Duration) -> bool {
+    let jitter = interval / 20;
+    age + interval * 2 <= (interval * 5).min(Duration::from_mins(5)) + jitter
+}
+
 /// Returns a machine's offset within each interval, from 0 to 1. Offsets are stable and evenly
 /// distributed.
 pub(super) fn phase(machine: &Machine) -> f64 {
@@ -184,6 +191,17 @@ mod tests {
         let mut machine = Machine::new(name, MachineSpec::default());
         machine.metadata.generation = Some(1);
         machine
+    }
+
+    #[test]
+    fn a_login_is_due_after_five_probes_or_five_minutes() {
+        for (seconds, probes) in [(1, 5), (60, 5), (120, 2), (300, 1), (600, 1)] {
+            let interval = Duration::from_secs(seconds);
+            assert_eq!(
+                (1..9).find(|it| !may_skip_login(interval * (it - 1), interval)),
+                Some(probes)
+            );
+        }
     }
 
     #[test]

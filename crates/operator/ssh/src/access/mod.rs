@@ -37,6 +37,8 @@ pub struct Access {
     secrets: Secrets,
     pins: Arc<Pins>,
     idle: Arc<idle::Idle>,
+    /// The sessions for periodic reads.
+    lasting: Arc<idle::Idle>,
     server: Arc<ServerId>,
     /// Set if the sessions are used to change hosts.
     changes: Option<Fence>,
@@ -64,6 +66,7 @@ impl Access {
             server: Arc::new(ServerId::new(client.clone(), operator_namespace)),
             secrets: Secrets::new(client, allow_cross_namespace),
             changes: None,
+            lasting: Arc::default(),
             idle: Arc::default(),
         }
     }
@@ -133,7 +136,7 @@ impl Access {
                     });
                 }
             },
-            other => other?,
+            other => other.inspect_err(|_| drop(self.lasting.take(machine)))?,
         };
         let mut session = self.admit(machine, session)?;
         session.machine = Some(idle::key(machine));

@@ -5,7 +5,7 @@ pub(crate) mod root;
 
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use nico_runtime::backoff::Backoff;
 use nico_runtime::category::{Categorized, Category};
@@ -49,6 +49,7 @@ type Hear<'a> = &'a mut (dyn FnMut(&[u8]) + Send);
 pub struct Session {
     handle: Handle<Verifier>,
     host_key: PublicKey,
+    opened: Instant,
     root: bool,
     root_program: OnceCell<&'static str>,
     /// Each command waits until this fence is open.
@@ -171,6 +172,7 @@ impl Session {
             observer,
             jump: None,
             machine: None,
+            opened: Instant::now(),
         }
     }
 
@@ -195,6 +197,11 @@ impl Session {
         let mut keys = jump.jump_host_keys();
         keys.push(jump.host_key.clone());
         keys
+    }
+
+    /// The time since the login.
+    pub fn age(&self) -> Duration {
+        self.opened.elapsed()
     }
 
     /// The host key that the server proved to have.
