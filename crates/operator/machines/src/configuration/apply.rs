@@ -232,7 +232,9 @@ impl<'a> Run<'a> {
         self.lock = Some(self.lock_host().await?);
         if self.attempt.is_restricted() {
             let session = self.connect().await?;
-            let host = self.inspect_with_token(&session).await?;
+            let host = self
+                .compare_token(&session, self.inspect(&session).await?)
+                .await?;
             self.keep(session);
             if let Some(why) = self.attempt.refusal(&host, &built.system) {
                 return Ok(Delivery::Refused(why));

@@ -14,7 +14,7 @@ use nico_terminal::text::size;
 use crate::nix::host::space::{BootFile, Space};
 
 /// The directory of the Nix store.
-pub(super) const STORE: &str = "/nix/store";
+const STORE: &str = "/nix/store";
 
 /// The directories that a build, a copy or an activation writes to, other than the boot partition.
 pub(super) const HOST_DIRECTORIES: [&str; 7] = [

@@ -4,12 +4,14 @@ use std::collections::HashSet;
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
+use futures::future::OptionFuture;
 use nico_api::names::StorePath;
 use nico_process::{Redactor, printable_line};
 use nico_ssh::{Output, Session, quote};
 
 use super::destination::{ALIAS, Destination};
 use super::error::NixError;
+use super::host::{self, Assessment, HostError};
 use super::local::{Nix, ProgressSender, StepProgress, acquire};
 use super::packs::{self, SizedPath};
 use super::transfer::{self, Sizes};
@@ -42,8 +44,10 @@ struct Survey {
 pub struct Shipment<'a> {
     nix: &'a Nix,
     system: &'a StorePath,
-    /// One path a line.
-    closure: String,
+    /// The paths that the host may lack, one a line.
+    candidates: String,
+    /// A system that the host is expected to have. Among the candidates, it stands for its whole closure.
+    base: Option<String>,
     survey: Survey,
     session: &'a Session,
     progress: &'a ProgressSender,
@@ -67,19 +71,33 @@ impl Shipment<'_> {
             .ok()
     }
 
-    async fn survey(&self) -> Option<Survey> {
-        let (command, timeout) = (self.command("survey"), self.nix.settings.copy_timeout);
-        let output = self
-            .session
-            .run_as_root(&command, self.closure.as_bytes(), timeout)
-            .await
-            .ok();
-        let output = stdout(&output?).filter(|_| !self.closure.is_empty())?;
+    /// Assesses the host, finds out what it lacks, and protects the system from its garbage collector until the next one is copied
+    /// or built.
+    pub(crate) async fn assess(&mut self, reads_boot: bool) -> Result<Assessment, HostError> {
+        loop {
+            let arguments = ["survey", self.system.as_str(), &self.candidates];
+            let assessment = host::assess(self.session, reads_boot, (SCRIPT, &arguments)).await?;
+            if self
+                .base
+                .take_if(|it| assessment.survey.contains(&*it))
+                .is_none()
+            {
+                self.survey = self.parse(&assessment.survey).await.unwrap_or_default();
+                return Ok(assessment);
+            }
+            self.candidates = self.nix.closure(self.system.as_str()).await;
+        }
+    }
+
+    async fn parse(&self, output: &str) -> Option<Survey> {
+        if self.candidates.is_empty() || output.lines().next_back() != Some("complete") {
+            return None;
+        }
         let listed = HashSet::<_>::from_iter(output.lines().filter_map(|it| it.split(' ').next()));
         let missing = self
             .nix
             .sized(
-                self.closure
+                self.candidates
                     .lines()
                     .filter(|it| listed.contains(it))
                     .collect(),
@@ -99,7 +117,7 @@ impl Shipment<'_> {
         });
         Some(Survey {
             missing_bytes: Some(
-                transfer::count_missing(&Sizes::from_iter(missing.clone()), &output).1,
+                transfer::count_missing(&Sizes::from_iter(missing.clone()), output).1,
             ),
             missing,
             has_zstd: output.lines().any(|it| it == "has zstd"),
@@ -185,7 +203,9 @@ impl Shipment<'_> {
             && self.survey.missing.iter().map(|it| it.1).sum::<u64>() >= MIN_CACHED_BYTES
         {
             warning = self.substitute().await;
-            self.survey = self.survey().await.unwrap_or_default();
+            if self.assess(false).await.is_err() {
+                self.survey = Survey::default();
+            }
         }
         let (nix, system, survey) = (self.nix, self.system, &self.survey);
         let (mut destination, mut prepared) = (pin!(destination), None);
@@ -232,28 +252,47 @@ fn stdout(output: &Output) -> Option<String> {
 }
 
 impl Nix {
-    /// Finds out what a host lacks of a system, and protects the system from the host's garbage collector until the next one is
-    /// copied or built.
+    /// Prepares the copy of a system to a host that probably has the system `base`.
     pub async fn shipment<'a>(
         &'a self,
         system: &'a StorePath,
+        base: Option<&str>,
         session: &'a Session,
         progress: &'a ProgressSender,
     ) -> Shipment<'a> {
-        let closure = self
-            .query("--requisites", &[system.as_str()])
-            .await
-            .unwrap_or_default();
-        let mut shipment = Shipment {
+        let base = base
+            .and_then(|it| it.parse::<StorePath>().ok())
+            .map(|it| it.to_string());
+        let (mut candidates, old) = tokio::join!(
+            self.closure(system.as_str()),
+            OptionFuture::from(base.as_deref().map(|it| self.closure(it)))
+        );
+        if let Some((base, old)) = base.as_deref().zip(old).filter(|_| !candidates.is_empty()) {
+            let old = HashSet::<_>::from_iter(old.lines());
+            candidates = Vec::from_iter(
+                candidates
+                    .lines()
+                    .filter(|it| !old.contains(it))
+                    .chain([base]),
+            )
+            .join("\n");
+        }
+        Shipment {
             nix: self,
             system,
-            closure,
+            candidates,
+            base,
             survey: Survey::default(),
             session,
             progress,
-        };
-        shipment.survey = shipment.survey().await.unwrap_or_default();
-        shipment
+        }
+    }
+
+    /// One path a line, or nothing if the path is not in the operator's store.
+    async fn closure(&self, path: &str) -> String {
+        self.query("--requisites", &[path])
+            .await
+            .unwrap_or_default()
     }
 
     async fn sized(&self, paths: Vec<&str>) -> Option<Vec<SizedPath>> {

@@ -1,7 +1,8 @@
 # shellcheck shell=sh
 # The host's side of a copy.
 #
-# usage: survey SYSTEM   reads the paths of the closure, and prints what the host lacks and what it can use
+# usage: survey SYSTEM PATHS
+#                        prints which of the PATHS the host lacks, and what it can use
 #        missing         reads paths, and prints those that the host lacks, each with the KiB that have arrived of it
 #        ask             reads paths, and exits with 124 if the binary caches do not respond in time
 #        substitute      reads paths, and downloads those that the caches have
@@ -22,10 +23,10 @@ missing() {
 case $1 in
 survey)
   # The garbage collector ignores this root until the system has arrived.
-  ln -sfn "$2" /nix/var/nix/gcroots/nio-built
+  readlink -f /run/current-system /nix/var/nix/profiles/system | grep -qxF "$2" || ln -sfn "$2" /nix/var/nix/gcroots/nio-built
   ! command -v zstd >/dev/null || echo 'has zstd'
   sed -n 's/^\(extra-\)\{0,1\}substituters *=/caches /p' /etc/nix/nix.conf 2>/dev/null
-  missing
+  ! echo "$3" | missing || echo complete
   ;;
 missing) missing ;;
 ask) timeout -k 5 30 xargs $realise --dry-run ;;

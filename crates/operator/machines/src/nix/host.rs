@@ -1,7 +1,7 @@
 //! Inspects the running system of a host, and activates a new one with automatic rollback.
 //!
-//! The work is done by one POSIX shell script, assembled from several files and sent over standard
-//! input, so nothing is installed on the host. For an activation, the script starts a background
+//! The work is done by one POSIX shell script, assembled from several files and [sent](scripts) once
+//! for each boot of the host. For an activation, the script starts a background
 //! process, the guard, which outlives both the SSH connection and the operator. The guard rolls
 //! back to the previous system unless the activation is confirmed in time. Any result other than a
 //! clean success is kept in a root-only record on the host until the operator has reported it.
@@ -11,6 +11,7 @@ pub(crate) mod cluster;
 mod guard_tests;
 #[cfg(test)]
 mod loader_tests;
+mod scripts;
 pub mod space;
 mod state;
 
@@ -183,22 +184,48 @@ pub(crate) async fn report_login(
     .await
 }
 
-/// Reads what the running host needs in order to boot.
-///
-/// # Errors
-/// [`HostError`].
-pub async fn boot_facts(session: &Session) -> Result<nico_boot::Facts, HostError> {
-    let (task, redactor) = ("read the boot requirements", Redactor::default());
-    let stdout = run_script(
+/// All that decides whether a host gets a system.
+pub(crate) struct Assessment {
+    pub(crate) state: HostState,
+    /// What the running host needs in order to boot, if that was asked for.
+    pub(crate) boot: Option<nico_boot::Facts>,
+    pub(crate) space: space::Space,
+    /// The output of the caller's script.
+    pub(crate) survey: String,
+}
+
+/// Inspects a host, measures its store and runs the script `survey`, in one command.
+pub(crate) async fn assess(
+    session: &Session,
+    reads_boot: bool,
+    survey: scripts::Call<'_>,
+) -> Result<Assessment, HostError> {
+    let (boot, redactor) = (
+        if reads_boot { nico_boot::SCRIPT } else { ":" },
+        Redactor::default(),
+    );
+    let calls: [scripts::Call<'_>; _] = [
+        (&script(), &["inspect"]),
+        (boot, &[]),
+        (space::SCRIPT, &["store", "", "/nix/store"]),
+        survey,
+    ];
+    let mut outputs = scripts::run(
         session,
-        task,
-        nico_boot::SCRIPT,
-        &[],
-        COMMAND_TIMEOUT,
+        "inspect the running system",
+        &calls,
+        COMMAND_TIMEOUT * 4,
         &redactor,
     )
-    .await?;
-    Ok(nico_boot::Facts::parse(&stdout))
+    .await?
+    .into_iter();
+    let mut next = || outputs.next().unwrap_or_default();
+    Ok(Assessment {
+        state: parse(&next(), &redactor),
+        boot: reads_boot.then_some(nico_boot::Facts::parse(&next())),
+        space: space::Space::read(&next()),
+        survey: next(),
+    })
 }
 
 /// Returns the parts in which a system on the host differs from the running one, if they can be listed.
@@ -387,13 +414,17 @@ async fn run_and_parse(
     redactor: &Redactor,
 ) -> Result<HostState, HostError> {
     let stdout = run(session, task, arguments, timeout, redactor).await?;
-    let mut state = state::read(&stdout);
+    Ok(parse(&stdout, redactor))
+}
+
+fn parse(stdout: &str, redactor: &Redactor) -> HostState {
+    let mut state = state::read(stdout);
     if let Some(record) = &mut state.record {
         let lines = record.output.lines();
         let lines = lines.map(|line| printable_line(&redactor.redact_log_line(line)));
         record.output = lines.collect::<Vec<_>>().join("\n");
     }
-    Ok(state)
+    state
 }
 
 /// Runs the guard script as root and returns its standard output.
@@ -404,7 +435,11 @@ async fn run(
     timeout: Duration,
     redactor: &Redactor,
 ) -> Result<String, HostError> {
-    run_script(session, task, &script(), arguments, timeout, redactor).await
+    Ok(
+        scripts::run(session, task, &[(&script(), arguments)], timeout, redactor)
+            .await?
+            .concat(),
+    )
 }
 
 /// Runs a script as root and returns its standard output.

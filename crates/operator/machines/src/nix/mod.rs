@@ -28,6 +28,7 @@ mod version;
 #[cfg(test)]
 pub(crate) mod tests;
 
+pub(crate) use copy::Shipment;
 pub use destination::Destination;
 pub use error::NixError;
 pub use evaluate::Evaluated;

@@ -57,7 +57,8 @@ unwell_units() {
   now=$(seconds_since_boot)
   properties=Id,LoadState,ActiveState,SubState,Type,TriggeredBy,Result,ExecMainStatus,NRestarts
   properties=$properties,InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic
-  { systemctl show --no-pager --property="$properties" '*' 2>/dev/null && echo; } | {
+  # systemd takes long to describe a unit, and most are devices, mounts and slices.
+  { systemctl show --no-pager --state=failed,activating,deactivating,running --property="$properties" '*' 2>/dev/null && echo; } | {
     clear_properties
     while IFS= read -r line; do
       case $line in
@@ -169,7 +170,7 @@ END
 wanted_units() {
   has_systemd || return 0
   properties=Id,ActiveState,SubState,WantedBy,RequiredBy,ActiveEnterTimestampMonotonic
-  { systemctl show --no-pager --property="$properties" '*.service' '*.socket' 2>/dev/null && echo; } | {
+  { systemctl show --no-pager --state=active --property="$properties" '*.service' '*.socket' 2>/dev/null && echo; } | {
     is_wanted=''
     while IFS= read -r line; do
       case $line in

@@ -6,12 +6,11 @@ use nico_api::names::StorePath;
 use nico_api::nixos_configuration::ActivationAction;
 use nico_boot::Declared;
 use nico_runtime::events::{Event, EventKind};
-use nico_ssh::Session;
 
 use super::super::install::Installation;
 use super::building::Built;
 use super::{Run, StepError};
-use crate::nix::host::{self, HostState};
+use crate::nix::host::{Assessment, HostState};
 
 impl Run<'_> {
     /// Returns whether activating the system changes the boot default on the host's current disks.
@@ -21,26 +20,34 @@ impl Run<'_> {
             && self.installation() == Installation::Skip
     }
 
+    /// Whether the system declares how it boots, and no user has turned the check off.
+    pub(super) async fn checks_boot(&self, built: &Built) -> bool {
+        let is_true = |value: &String| value.trim().eq_ignore_ascii_case("true");
+        built.boot != Declared::default()
+            && !self
+                .machine()
+                .await
+                .annotations()
+                .get(SKIP_BOOT_CHECK)
+                .is_some_and(is_true)
+    }
+
     /// Compares the system with what the running host needs in order to boot. A difference that may
     /// be harmless is only reported as an Event.
     pub(super) async fn check_bootable(
         &self,
-        session: &Session,
         built: &Built,
-        state: &HostState,
+        host: &Assessment,
     ) -> Result<(), StepError> {
-        let has_booted = state.booted.as_ref() == Some(&built.system);
-        if has_booted || built.boot == Declared::default() {
+        let Some(facts) = host
+            .boot
+            .as_ref()
+            .filter(|_| host.state.booted.as_ref() != Some(&built.system))
+        else {
             return Ok(());
-        }
-        let machine = self.machine().await;
-        let skip = machine.annotations().get(SKIP_BOOT_CHECK);
-        if skip.is_some_and(|value| value.trim().eq_ignore_ascii_case("true")) {
-            return Ok(());
-        }
-        let facts = host::boot_facts(session).await?;
-        let problems = nico_boot::compare(&facts, &built.boot);
-        let machine = machine.name_any();
+        };
+        let problems = nico_boot::compare(facts, &built.boot);
+        let machine = self.attempt.machine.name_any();
         if let Some(problems) = nico_boot::refusal(&problems) {
             return Err(StepError::Unbootable { machine, problems });
         }

@@ -7,6 +7,7 @@ use nico_api::node_change::NodeChange;
 use nico_boot::Declared;
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 
 use super::super::install::Installation;
 use super::super::settings::BuildOn;
@@ -119,6 +120,7 @@ impl Run<'_> {
         &mut self,
         installation: &Installation,
     ) -> Result<(Built, Workspace), StepError> {
+        let login = self.connect_early();
         self.enter(Step::Source).await?;
         let export = self.cancellable(self.export()).await?;
 
@@ -136,6 +138,11 @@ impl Run<'_> {
         let build = self.build(evaluated, installation, &workspace);
         let built = self.cancellable(build).await?;
 
+        if let Some(login) = login {
+            tokio::time::timeout(Duration::from_secs(1), login)
+                .await
+                .ok();
+        }
         Ok((built, workspace))
     }
 

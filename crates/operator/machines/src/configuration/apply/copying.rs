@@ -16,10 +16,10 @@ use super::super::desired::attempts_prefix;
 use super::super::workspace::Workspace;
 use super::activating::check_record;
 use super::building::Built;
-use super::space::check_store_space;
 use super::{Run, StepError};
-use crate::nix::Destination;
-use crate::nix::host::{self, HostState, Record, RecordState};
+use crate::configuration::full_disk::check_store;
+use crate::nix::host::{self, Assessment, HostState, Record, RecordState};
+use crate::nix::{Destination, Shipment};
 
 /// The result of the copy step, which the activation needs.
 pub(super) struct Copied {
@@ -42,8 +42,8 @@ impl Run<'_> {
         let mut settings = vec![];
         if !unchanged {
             let session = self.connect().await?;
-            let state = self.inspect(&session).await?;
-            self.copy_checked(built, &state, &session, workspace)
+            let (shipment, host) = self.assess(built, &session).await?;
+            self.copy_checked(built, shipment, &host, &session, workspace)
                 .await?;
             differences = host::differences(&session, system).await;
             if self.attempt.machine.label(ROLE) == Some("control-plane") {
@@ -110,7 +110,8 @@ impl Run<'_> {
         {
             host::cluster::request_restart(&session, &since.to_string()).await?;
         }
-        let mut state = self.inspect_with_token(&session).await?;
+        let (shipment, host) = self.assess(built, &session).await?;
+        let mut state = self.compare_token(&session, host.state).await?;
         if let Some(earlier) = state
             .record
             .as_ref()
@@ -145,9 +146,33 @@ impl Run<'_> {
             self.keep(session);
             return Ok(None);
         }
-        self.copy_checked(built, &state, &session, workspace)
+        let host = Assessment { state, ..host };
+        self.copy_checked(built, shipment, &host, &session, workspace)
             .await?;
-        Ok(Some((session, state)))
+        Ok(Some((session, host.state)))
+    }
+
+    /// Reads all that the copy depends on. A system that is on the host needs no shipment.
+    async fn assess<'a>(
+        &'a self,
+        built: &'a Built,
+        session: &'a Session,
+    ) -> Result<(Option<Shipment<'a>>, Assessment), StepError> {
+        let reads_boot = self.checks_boot(built).await;
+        let (shipment, mut host) = if built.is_on_host {
+            (None, host::assess(session, reads_boot, (":", &[])).await?)
+        } else {
+            let base = self.progress.status().system_path.as_deref();
+            let mut shipment = self
+                .reconciler
+                .nix
+                .shipment(&built.system, base, session, &self.progress_sender)
+                .await;
+            let host = Box::pin(shipment.assess(reads_boot)).await?;
+            (Some(shipment), host)
+        };
+        host.state = self.end_wait_for_login(host.state).await;
+        Ok((shipment, host))
     }
 
     /// Copies the store paths of the system that are missing on the host. Fails if the system could
@@ -155,23 +180,19 @@ impl Run<'_> {
     async fn copy_checked(
         &self,
         built: &Built,
-        state: &HostState,
+        shipment: Option<Shipment<'_>>,
+        host: &Assessment,
         session: &Session,
         workspace: &Workspace,
     ) -> Result<(), StepError> {
         let system = &built.system;
-        let changes_boot_default = self.changes_boot_default(system, state);
+        let changes_boot_default = self.changes_boot_default(system, &host.state);
         if changes_boot_default {
-            self.check_bootable(session, built, state).await?;
+            self.check_bootable(built, host).await?;
         }
-        if !built.is_on_host {
-            let shipment = self
-                .reconciler
-                .nix
-                .shipment(system, session, &self.progress_sender)
-                .await;
+        if let Some(shipment) = shipment {
             if let Some(missing) = shipment.missing_bytes() {
-                check_store_space(session, missing).await?;
+                check_store(&host.space, missing)?;
             }
             let destination = Box::pin(self.destination(session, workspace));
             if let Some(note) = Box::pin(shipment.copy(destination, &self.redactor)).await? {

@@ -58,13 +58,16 @@ impl Run<'_> {
             .set_lockout(Some(*lockout).filter(|it| is_rollback && it.rollback.is_some()));
     }
 
-    /// Reads the state of the host. It may still wait for a login after the rollback of an attempt that was abandoned.
     pub(super) async fn inspect(&self, session: &Session) -> Result<HostState, StepError> {
-        let state = host::inspect(session).await?;
-        Ok(match state.awaits_login {
+        Ok(self.end_wait_for_login(host::inspect(session).await?).await)
+    }
+
+    /// A host may still wait for a login after the rollback of an attempt that was abandoned.
+    pub(super) async fn end_wait_for_login(&self, state: HostState) -> HostState {
+        match state.awaits_login {
             true => self.log_in().await.unwrap_or(state),
             false => state,
-        })
+        }
     }
 
     async fn log_in(&self) -> Option<HostState> {

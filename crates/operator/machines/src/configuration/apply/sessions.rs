@@ -8,6 +8,7 @@ use nico_runtime::backoff::Backoff;
 use nico_runtime::category::{Categorized, Category};
 use nico_ssh::{ConnectError, Deadlines, Session};
 use tokio::time::timeout;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::super::delivery;
 use super::{Run, StepError};
@@ -34,12 +35,12 @@ impl Run<'_> {
         Ok(state)
     }
 
-    /// Reads the state of the host, and also compares its join token with the desired one.
-    pub(super) async fn inspect_with_token(
+    /// Adds to the state of the host whether its join token differs from the desired one.
+    pub(super) async fn compare_token(
         &self,
         session: &Session,
+        mut state: HostState,
     ) -> Result<HostState, StepError> {
-        let mut state = self.inspect(session).await?;
         let files = &self.attempt.desired.files.host;
         state.has_outdated_token |=
             delivery::replaces_token(session, files, &self.redactor).await?;
@@ -50,6 +51,20 @@ impl Run<'_> {
         let machine = self.machine().await;
         let access = &self.reconciler.access;
         Box::pin(access.resume(&machine, &Deadlines::default())).await
+    }
+
+    /// Logs in to a configured host while its next system is built, and keeps the session. A failure is left to the step that needs it.
+    pub(super) fn connect_early(&self) -> Option<AbortOnDropHandle<()>> {
+        // Staging often finds that nothing has changed, and then needs no session.
+        if self.attempt.desired.request.hold || self.progress.status().system_path.is_none() {
+            return None;
+        }
+        let (access, machine) = (self.reconciler.access.clone(), self.attempt.machine.clone());
+        Some(AbortOnDropHandle::new(tokio::spawn(async move {
+            if let Ok(session) = Box::pin(access.resume(&machine, &Deadlines::default())).await {
+                access.keep(session);
+            }
+        })))
     }
 
     /// Leaves a session to the next step.

@@ -12,7 +12,7 @@ use nico_boot::Declared;
 use nico_runtime::causes::chain;
 use nico_ssh::Session;
 
-use super::super::full_disk::{self, Awaited, BOOT_DIRECTORIES, HOST_DIRECTORIES, STORE};
+use super::super::full_disk::{self, Awaited, BOOT_DIRECTORIES, HOST_DIRECTORIES};
 use super::{Run, StepError};
 use crate::nix::host::space::{self, Space};
 
@@ -116,15 +116,4 @@ impl Run<'_> {
         }
         Ok(())
     }
-}
-
-/// Checks that the missing part of a closure fits into the host's store.
-pub(super) async fn check_store_space(
-    session: &Session,
-    missing_bytes: u64,
-) -> Result<(), StepError> {
-    Ok(full_disk::check_store(
-        &space::measure(session, &[STORE]).await?,
-        missing_bytes,
-    )?)
 }

@@ -8,7 +8,7 @@ use nico_ssh::Session;
 
 use super::{COMMAND_TIMEOUT, HostError, run_script};
 
-const SCRIPT: &str = include_str!("space.sh");
+pub(super) const SCRIPT: &str = include_str!("space.sh");
 
 /// The result of a measurement.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
