@@ -41,6 +41,9 @@ pub struct HealthCheck {
     /// Whether the change is harmless, and so is part of a wave.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub harmless: bool,
+    /// Whether one healthy observation with a renewed Lease is enough, because another node of this role has passed that change.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub brief: bool,
     /// What the update does besides replacing the node's system.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub effects: BTreeSet<Effect>,
@@ -58,6 +61,9 @@ pub struct HealthCheck {
 pub struct Watch {
     /// What a return to the previous system would mean.
     pub undo: Undo,
+    /// Whether the update was that of an earlier commit, and so says nothing about the current one.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub inherited: bool,
     /// The ID of the boot in which the node was last seen serving.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub boot_id: Option<String>,

@@ -27,6 +27,18 @@ pub(crate) fn is_watched(node: &RolloutNode<'_>) -> bool {
         && !node.machine.host.power.is_left_alone()
 }
 
+/// Whether another node of the machine's role has passed the commit as a harmless change. A late failure shows there first.
+pub(crate) fn covers(cluster: &ClusterState<'_>, machine: &MachineState) -> bool {
+    let mut peers = cluster.nodes.iter().filter(|it| {
+        it.is_beside(machine) && is_watched(it) && it.machine.record.previous.is_some()
+    });
+    peers.any(|it| {
+        it.machine
+            .watch()
+            .is_some_and(|it| it.undo == Undo::Harmless && !it.inherited)
+    })
+}
+
 fn is_silent(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
     let node = machine
         .observed_node

@@ -1,4 +1,4 @@
-//! While a node is down after its update, no healthy node of any role gets the change.
+//! While a node is down after its update, no healthy node of any role gets the change. The first node of a role gets a full check.
 
 use nico_api::names::MachineName;
 use nico_api::node_change::NodeChange;
@@ -72,6 +72,28 @@ pub(super) fn of_plan(
     observed: &Observed,
     plan: &Plan,
 ) -> Result<(), String> {
+    for action in &plan.actions {
+        let Action::UpdateConfiguration(update) = action else {
+            continue;
+        };
+        let (machine, check, cluster) = (
+            machine_of(update),
+            NodeChange::of(update).health_check,
+            &world.clusters[number],
+        );
+        let is_proof = |it: &MachineName| {
+            *it != machine
+                && world.hosts[it].is_control_plane() == world.hosts[&machine].is_control_plane()
+        };
+        let is_new = observed
+            .configuration_of(&machine)
+            .is_some_and(|it| it.spec.hold);
+        if is_new && check.brief && !(check.harmless && cluster.passed.iter().any(is_proof)) {
+            return Err(format!(
+                "{machine} gets a brief check, although no node of its role has passed a full one"
+            ));
+        }
+    }
     let Some(next) = begun_updates(world, number, observed, plan).pop() else {
         return Ok(());
     };

@@ -1,5 +1,7 @@
 //! Nodes that go down after their health check, and commits that arrive during one.
 
+use std::collections::BTreeSet;
+
 use nico_api::node_change::{FailedStep, Failure};
 
 use super::{K0s, K3s, Kubeadm, run, world_after};
@@ -47,7 +49,8 @@ fn a_commit_that_kills_nodes_late_is_left_on_none_and_costs_no_quorum() {
         (K3s, Part::Motd, 50),
         (K3s, Part::Units, 80),
         (Kubeadm, Part::Kernel, 80),
-        (K0s, Part::Motd, 80),
+        (K0s, Part::Motd, 50),
+        (K0s, Part::Units, 80),
     ] {
         let mut world = world_after(
             &Setup::one_cluster(distribution, 3, 2),
@@ -65,6 +68,31 @@ fn a_commit_that_kills_nodes_late_is_left_on_none_and_costs_no_quorum() {
             failure(&world).map(|it| (it.step, it.interrupted)),
             Some((FailedStep::Watch, false))
         );
+    }
+}
+
+#[test]
+fn only_the_first_node_of_each_role_waits_in_full_and_only_for_a_harmless_change() {
+    for (part, expected) in [(Part::Motd, 2), (Part::Units, 5)] {
+        let mut world = world_after(
+            &Setup::one_cluster(K3s, 3, 2),
+            &[Event::UseDefaults, Event::Change(0, part, Quality::Good)],
+        );
+        let mut waiting = BTreeSet::new();
+        for _ in 0..150 {
+            world.round(5).unwrap();
+            let blockers = world.clusters[0]
+                .object
+                .status
+                .iter()
+                .flat_map(|it| &it.blockers);
+            waiting.extend(
+                blockers
+                    .filter(|it| it.message.contains("minHealthyTime"))
+                    .map(|it| it.machine.clone()),
+            );
+        }
+        assert_eq!((running(&world), waiting.len()), (vec![1; 5], expected));
     }
 }
 

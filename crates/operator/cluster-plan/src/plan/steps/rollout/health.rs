@@ -1,5 +1,7 @@
 //! Runs the [health check](nico_api::node_change::health_check) on nodes whose update or reboot has finished.
 
+use std::time::Duration;
+
 use nico_api::node_change::health_check::{HealthCheck, Phase, Sample, Undo, Watch};
 
 use super::drain;
@@ -12,6 +14,7 @@ use crate::plan::known::readiness::ConfigurationState::{Applied, Staged};
 use crate::plan::known::readiness::MachineState;
 use crate::plan::known::version::Version;
 use crate::plan::known::{baseline, settings};
+use crate::plan::permitted::watch;
 use crate::plan::permitted::{gates, harmless};
 
 use super::{Move, Planner};
@@ -20,7 +23,8 @@ use crate::plan::permitted::cluster::{ClusterState, RolloutNode};
 use crate::plan::permitted::input::RolloutInput;
 
 /// The check that follows the activation of a staged system.
-pub(super) fn check_for(input: &RolloutInput<'_>, machine: &MachineState) -> HealthCheck {
+pub(super) fn check_for(cluster: &ClusterState<'_>, machine: &MachineState) -> HealthCheck {
+    let input = cluster.input;
     // If the configuration was lost during this rollout, so was any record that its update had failed.
     let may_have_failed = input.is_new_revision && machine.record.previous.is_none();
     let mut check = HealthCheck {
@@ -29,7 +33,12 @@ pub(super) fn check_for(input: &RolloutInput<'_>, machine: &MachineState) -> Hea
     };
     if machine.keeps_its_system() && machine.facts.is_serving() && !may_have_failed {
         check.phase = Phase::Passed;
-        check.watch.clone_from(&machine.record.health_check.watch);
+        check.watch = machine.watch().map(|it| {
+            Box::new(Watch {
+                inherited: true,
+                ..it.clone()
+            })
+        });
         // A commit that changes nothing does not end the check of the previous one.
         check.gates = gates::check_for(input, machine).filter(|_| gates::is_suspect(machine));
         return check;
@@ -40,6 +49,9 @@ pub(super) fn check_for(input: &RolloutInput<'_>, machine: &MachineState) -> Hea
         check.kubelet_version.clone_from(&staged.kubernetes_version);
     }
     check.harmless = harmless::is_harmless(input.strategy, machine);
+    check.brief = check.harmless
+        && machine.record.changing_since.is_none()
+        && watch::covers(cluster, machine);
     check.before = baseline::for_update(machine, input.strategy);
     check.watch = Some(Box::new(Watch {
         undo: undo(machine, check.harmless),
@@ -156,7 +168,10 @@ pub(super) fn progress(
             },
             is_healthy: !has_rebooted && problem(input, machine, check).is_none(),
         };
-        let min_healthy = input.strategy.min_healthy_time.into();
+        let min_healthy = match check.brief && machine.record.failure.is_none() {
+            true => Duration::ZERO,
+            false => input.strategy.min_healthy_time.into(),
+        };
         check.phase.after(sample, min_healthy)
     } else if machine.api_problem().is_some() && !check.has_passed() {
         Phase::Pending

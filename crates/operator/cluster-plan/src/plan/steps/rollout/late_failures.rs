@@ -36,7 +36,7 @@ pub(super) fn judge(planner: &mut Planner<'_>) {
                 Some(node) if !machine.host.is_nodeless => node.boot_id.clone(),
                 _ => machine.host.boot_id.clone(),
             },
-            undo: stored.undo,
+            ..*stored
         };
         if watch != *stored {
             let check = HealthCheck {

@@ -136,7 +136,7 @@ fn drain(planner: &mut Planner<'_>, task: Task<'_>) {
 fn act(planner: &mut Planner<'_>, task: Task<'_>, permit: Permit) {
     let (input, (machine, _)) = (planner.cluster.input, task.subject());
     let step = match task {
-        Update(_) => Move::Activate(health::check_for(input, machine), permit),
+        Update(_) => Move::Activate(health::check_for(&planner.cluster, machine), permit),
         Restart(_, need) => restarts::request(input, machine, need, permit),
         Running(_, operation) => Move::Approve(operation.clone().into(), permit),
         Taint(_, edit) => Move::Taint(edit.clone(), permit),
