@@ -142,9 +142,15 @@ impl Reconciler {
             let is_stale = plan.changes_control_plane(&observed)
                 && self.observer.inspections.expire(observed.uid(), started);
             let before = observed.cluster.status.clone().unwrap_or_default();
-            let only_waits =
-                plan.actions.is_empty() && transitions::between(&before, &plan.status).is_empty();
-            if !is_stale && (only_waits || self.observer.confirm(&observed.cluster).await?) {
+            let has_events = !transitions::between(&before, &plan.status).is_empty();
+            let only_waits = plan.actions.is_empty() && !has_events;
+            if !is_stale
+                && (only_waits
+                    || self
+                        .observer
+                        .confirm(&observed.cluster, &plan.actions, has_events)
+                        .await)
+            {
                 return Ok(Some((observed, plan, now)));
             }
         }

@@ -1,61 +1,93 @@
-//! Decides whether a cluster's Machines and NixosConfigurations can come from the watch caches.
+//! Decides which of a cluster's Machines and NixosConfigurations can come from the watch caches.
 //!
-//! The caches serve a cluster once they have caught up with its last read from the API. A plan that writes anything is compared
-//! with the API first, and the next plan reads from there, so that it sees those writes.
+//! A snapshot takes each object from the cache or from the last snapshot, whichever is newer. Before a plan is executed, all that it
+//! depends on is read from the API. Afterwards, so is all that it has written.
 
-use std::collections::{BTreeMap, HashMap};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::collections::{BTreeSet, HashMap};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use kube::api::ListParams;
 use kube::{Api, Resource, ResourceExt};
 use nico_api::{KubernetesCluster, labels};
 
 use super::{ObserveError, Observer, reading};
+use crate::action::Action;
 use crate::naming;
-use crate::triggers::{GuardedConfiguration, GuardedMachine};
-
-/// The `resourceVersion` of each object by its UID, if it is a number.
-type Versions = BTreeMap<Option<String>, Option<u128>>;
+use crate::triggers::{self, GuardedConfiguration, GuardedMachine};
 
 /// The objects that have a cluster's label.
+#[derive(Clone)]
 pub(super) struct Members {
     pub(super) machines: Vec<GuardedMachine>,
     pub(super) configurations: Vec<GuardedConfiguration>,
 }
 
-/// For each cluster, the versions in its last snapshot, and whether they came from the API.
+/// The names of some configurations, or `None` for all members.
+type Scope = Option<BTreeSet<String>>;
+
+struct LastRead {
+    members: Members,
+    /// The part that came from the API.
+    fresh: Scope,
+    /// The configurations that the next snapshot reads from the API.
+    outdated: BTreeSet<String>,
+}
+
+/// The last snapshot of each cluster, unless the next one has to list all members.
 #[derive(Default)]
-pub struct LastReads(Mutex<HashMap<Option<String>, (Versions, bool)>>);
+pub struct LastReads(Mutex<HashMap<Option<String>, LastRead>>);
 
 impl LastReads {
-    fn lock(&self) -> MutexGuard<'_, HashMap<Option<String>, (Versions, bool)>> {
+    fn lock(&self) -> MutexGuard<'_, HashMap<Option<String>, LastRead>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Members {
-    fn versions(&self) -> Versions {
-        let all = self
-            .machines
-            .iter()
-            .map(Resource::meta)
-            .chain(self.configurations.iter().map(Resource::meta));
-        all.map(|it| {
-            (
-                it.uid.clone(),
-                it.resource_version.as_ref().and_then(|it| it.parse().ok()),
-            )
-        })
-        .collect()
+/// The members that actions write.
+fn written(actions: &[Action]) -> Scope {
+    let mut names = BTreeSet::new();
+    for action in actions {
+        names.extend(match action {
+            Action::UpdateConfiguration(it)
+            | Action::RenewPermit(it)
+            | Action::RecordHealth(it)
+            | Action::CompleteUpdate(it) => Some(it.name_any()),
+            Action::DrainNode { .. } | Action::EvictPod { .. } | Action::RestoreNode { .. } => None,
+            _ => return None,
+        });
     }
+    Some(names)
 }
 
-fn has_caught_up(cached: &Versions, last: &Versions) -> bool {
-    cached.keys().eq(last.keys())
-        && cached
-            .values()
-            .zip(last.values())
-            .all(|(cached, last)| last.is_some() && cached >= last)
+/// The members on which actions depend. The progress of a health check concerns only its own node.
+fn needed(actions: &[Action]) -> Scope {
+    written(actions).filter(|_| {
+        actions
+            .iter()
+            .all(|it| matches!(it, Action::RecordHealth(_) | Action::CompleteUpdate(_)))
+    })
+}
+
+/// Replaces the objects of which the cache has a newer version. Fails if it has other objects with the cluster's label.
+fn catch_up<K: Resource + Clone>(
+    known: &mut [K],
+    cached: &[Arc<K>],
+    cluster: &KubernetesCluster,
+) -> Option<()> {
+    let label = naming::label_value(&cluster.name_any());
+    let own = cached.iter().filter(|it| {
+        it.meta().namespace == cluster.metadata.namespace
+            && it.labels().get(labels::CLUSTER) == Some(&label)
+    });
+    let mut own = HashMap::<_, _>::from_iter(own.map(|it| (it.uid(), &**it)));
+    let version = |it: &K| it.resource_version()?.parse::<u128>().ok();
+    for object in known {
+        let cached = own.remove(&object.uid())?;
+        if version(cached)? > version(object)? {
+            object.clone_from(cached);
+        }
+    }
+    own.is_empty().then_some(())
 }
 
 impl Observer {
@@ -63,60 +95,72 @@ impl Observer {
         &self,
         cluster: &KubernetesCluster,
     ) -> Result<Members, ObserveError> {
-        let label = naming::label_value(&cluster.name_any());
-        let is_own = |it: &kube::core::ObjectMeta| {
-            it.namespace == cluster.metadata.namespace
-                && it
-                    .labels
-                    .iter()
-                    .any(|it| it.get(labels::CLUSTER) == Some(&label))
+        let (mut members, fresh) = match self.update_members(cluster).await {
+            Some(it) => (it.members, Some(it.outdated)),
+            None => (self.read_members(cluster).await?, None),
         };
-        let mut members = Members {
-            machines: self
-                .machines
-                .state()
-                .iter()
-                .filter(|it| is_own(it.meta()))
-                .map(|it| (**it).clone())
-                .collect(),
-            configurations: self
-                .configurations
-                .state()
-                .iter()
-                .filter(|it| is_own(it.meta()))
-                .map(|it| (**it).clone())
-                .collect(),
+        members
+            .machines
+            .iter_mut()
+            .for_each(triggers::strip_machine);
+        members
+            .configurations
+            .iter_mut()
+            .for_each(triggers::strip_configuration);
+        let read = LastRead {
+            members: members.clone(),
+            fresh,
+            outdated: BTreeSet::new(),
         };
-        members.configurations.sort_by_key(ResourceExt::name_any);
-        let is_behind = self
-            .last_reads
-            .lock()
-            .get(&cluster.uid())
-            .is_none_or(|it| !has_caught_up(&members.versions(), &it.0));
-        if is_behind {
-            members = self.read_members(cluster).await?;
-        }
-        self.last_reads
-            .lock()
-            .insert(cluster.uid(), (members.versions(), is_behind));
+        self.last_reads.lock().insert(cluster.uid(), read);
         Ok(members)
     }
 
-    /// Returns whether a plan from the last snapshot may be executed. Either way, the next snapshot comes from the API.
-    pub(crate) async fn confirm(&self, cluster: &KubernetesCluster) -> Result<bool, ObserveError> {
-        let last = self.last_reads.lock().remove(&cluster.uid());
-        // Leases change too often for a comparison to succeed.
-        if self
+    async fn update_members(&self, cluster: &KubernetesCluster) -> Option<LastRead> {
+        let mut last = self.last_reads.lock().remove(&cluster.uid())?;
+        let api = Api::namespaced(self.client.clone(), &cluster.namespace()?);
+        for configuration in &mut last.members.configurations {
+            if let Some(name) = last.outdated.get(&configuration.name_any()) {
+                *configuration = api.get(name).await.ok()?;
+            }
+        }
+        catch_up(&mut last.members.machines, &self.machines.state(), cluster)?;
+        catch_up(
+            &mut last.members.configurations,
+            &self.configurations.state(),
+            cluster,
+        )?;
+        Some(last)
+    }
+
+    /// Returns whether a plan from the last snapshot may be executed. If not, the next snapshot reads what the plan depends on.
+    pub(crate) async fn confirm(
+        &self,
+        cluster: &KubernetesCluster,
+        actions: &[Action],
+        has_events: bool,
+    ) -> bool {
+        let has_fresh_nodes = !self
             .workloads
             .expire(&cluster.uid().unwrap_or_default())
-            .await
-        {
-            return Ok(false);
+            .await;
+        let mut reads = self.last_reads.lock();
+        let Some(last) = reads.remove(&cluster.uid()) else {
+            return has_fresh_nodes;
+        };
+        let needed = needed(actions)
+            .filter(|_| !has_events)
+            .zip(last.fresh.as_ref())
+            .map(|(needed, fresh)| &needed | fresh);
+        let is_confirmed = has_fresh_nodes && needed == last.fresh;
+        if let Some(outdated) = if is_confirmed {
+            written(actions)
+        } else {
+            needed
+        } {
+            reads.insert(cluster.uid(), LastRead { outdated, ..last });
         }
-        Ok(match last {
-            Some((cached, false)) => self.read_members(cluster).await?.versions() == cached,
-            _ => true,
-        })
+        is_confirmed
     }
 
     async fn read_members(&self, cluster: &KubernetesCluster) -> Result<Members, ObserveError> {
@@ -143,28 +187,49 @@ impl Observer {
 
 #[cfg(test)]
 mod tests {
+    use k8s_openapi::api::core::v1::Secret;
+    use nico_api::NixosConfiguration;
+    use serde_json::{from_value, json};
+
     use super::*;
 
     #[test]
     fn a_snapshot_never_goes_back_in_time() {
-        let versions = |text: &str| {
-            Versions::from_iter(
-                text.split(' ')
-                    .map(|it| (Some(it[..1].to_owned()), it[1..].parse().ok())),
-            )
+        let cluster =
+            KubernetesCluster::new("home", from_value(json!({"controlPlane": {}})).unwrap());
+        let object = |it: &str| json!({"metadata": {"uid": it[..1], "resourceVersion": it[1..], "labels": {labels::CLUSTER: "home"}}});
+        let objects = |text: &str| {
+            Vec::<Secret>::from_iter(text.split(' ').map(|it| from_value(object(it)).unwrap()))
         };
         for (cached, last, expected) in [
-            ("a10 b9", "a9 b9", true),
-            ("a10 b8", "a9 b9", false),
-            ("a9", "a9 b9", false),
-            ("a9 b1", "a9", false),
-            ("a?", "a?", false),
+            ("a10 b8", "a9 b9", Some("a10 b9")),
+            ("a9", "a9 b9", None),
+            ("a9 b1", "a9", None),
+            ("a?", "a?", None),
         ] {
+            let (mut known, cache) = (
+                objects(last),
+                Vec::from_iter(objects(cached).into_iter().map(Arc::new)),
+            );
             assert_eq!(
-                has_caught_up(&versions(cached), &versions(last)),
-                expected,
+                catch_up(&mut known, &cache, &cluster).and(Some(known)),
+                expected.map(objects),
                 "{cached}"
             );
         }
+    }
+
+    #[test]
+    fn a_disruption_depends_on_all_members() {
+        let it = Box::new(NixosConfiguration::new("a", Default::default()));
+        let actions = [
+            Action::RecordHealth(it.clone()),
+            Action::UpdateConfiguration(it),
+            Action::AddFinalizer,
+        ];
+        let sizes = [1, 2, 3].map(|count| {
+            [needed, written].map(|scope| scope(&actions[..count]).map(|it| it.len()))
+        });
+        assert_eq!(sizes, [[Some(1), Some(1)], [None, Some(1)], [None, None]]);
     }
 }
