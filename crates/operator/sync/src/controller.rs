@@ -3,31 +3,33 @@
 use std::collections::HashMap;
 use std::future::ready;
 use std::path::PathBuf;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 use std::{fs, io};
 
-use futures::{Stream, StreamExt, TryStreamExt, stream};
+use futures::{Stream, StreamExt, TryStreamExt};
 use k8s_openapi::jiff::Timestamp;
-use kube::api::DynamicObject;
 use kube::core::PartialObjectMeta;
 use kube::runtime::controller::{Action, Controller};
-use kube::runtime::reflector::{ObjectRef, store};
+use kube::runtime::reflector::store;
 use kube::runtime::watcher::{Config, Event};
 use kube::runtime::{WatchStreamExt, reflector, watcher};
-use kube::{Api, Client, ResourceExt};
-use nico_api::{GitSync, git_sync, labels};
+use kube::{Api, ResourceExt};
+use nico_api::{GitSync, labels};
 use nico_runtime::causes::chain;
 use nico_runtime::context::Context;
 use nico_runtime::{finalizers, status};
 
+use crate::changes::Changes;
 use crate::metrics::Metrics;
-use crate::object::Kind;
-use crate::observe::Observer;
+use crate::observe::{Head, Observer};
 use crate::repository::Snapshots;
 use crate::{execute, plan};
 
 const RETRY: Duration = Duration::from_secs(2);
+
+/// The time after which all objects are compared in any case. Old drift leaves the status then.
+const MAX_SETTLED: Duration = Duration::from_hours(1);
 
 type Watched = PartialObjectMeta<GitSync>;
 
@@ -46,6 +48,18 @@ struct State {
     context: Context,
     observer: Observer,
     metrics: Metrics,
+    changes: Changes,
+    /// By the UID of the GitSync.
+    settled: Mutex<HashMap<Option<String>, Settled>>,
+}
+
+/// A sync that had nothing to do. The next one has not either, unless one of these inputs changes.
+struct Settled {
+    /// The `resourceVersion` of the GitSync, and the count of [`Changes`].
+    versions: (Option<String>, u64),
+    head: Head,
+    since: Instant,
+    interval: Duration,
 }
 
 /// Runs the GitSync controller until the context is shut down.
@@ -70,9 +84,11 @@ pub async fn run(context: Context, settings: Settings, metrics: Metrics) {
         },
         context: context.clone(),
         metrics,
+        changes: Changes::default(),
+        settled: Mutex::default(),
     });
     Controller::for_stream(requests(reflector(writer, events)), syncs)
-        .reconcile_on(deletions(&client))
+        .reconcile_on(state.changes.follow(&client))
         .run(reconcile, error_policy, state)
         // An interrupted sync is completed after the next start, so a slow fetch need not delay the shutdown.
         .take_until(context.shutdown.clone().cancelled_owned())
@@ -101,24 +117,6 @@ fn requests(
     })
 }
 
-/// Yields the GitSync of each object that is deleted or released, which ends a pending removal or is drift.
-fn deletions(client: &Client) -> impl Stream<Item = ObjectRef<Watched>> + Send + 'static {
-    stream::select_all(Kind::ALL.map(|kind| {
-        let api =
-            Api::<PartialObjectMeta<DynamicObject>>::all_with(client.clone(), &kind.resource());
-        let events = watcher(api, Config::default().labels(labels::SYNC)).default_backoff();
-        let syncs = events.filter_map(|event| {
-            ready(match event {
-                Ok(Event::Delete(object)) => git_sync::managed_by(&object.metadata).map(|name| {
-                    ObjectRef::new(name).within(&object.namespace().unwrap_or_default())
-                }),
-                _ => None,
-            })
-        });
-        syncs.boxed()
-    }))
-}
-
 async fn reconcile(watched: Arc<Watched>, state: Arc<State>) -> Result<Action, kube::Error> {
     let work = Box::pin(state.reconcile(&watched));
     // A plan must not outlive the leadership under which it was made, so it is dropped instead of paused.
@@ -127,6 +125,16 @@ async fn reconcile(watched: Arc<Watched>, state: Arc<State>) -> Result<Action, k
 }
 
 impl State {
+    fn settled(&self) -> MutexGuard<'_, HashMap<Option<String>, Settled>> {
+        self.settled.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn settle(&self, sync: &GitSync, settled: Settled) -> Action {
+        let action = poll_after(settled.interval);
+        self.settled().insert(sync.uid(), settled);
+        action
+    }
+
     async fn reconcile(&self, watched: &Watched) -> Result<Action, kube::Error> {
         let client = &self.context.client;
         let api: Api<GitSync> =
@@ -134,6 +142,16 @@ impl State {
         let Some(sync) = api.get_opt(&watched.name_any()).await? else {
             return Ok(Action::await_change());
         };
+        let (settled, versions) = (
+            self.settled().remove(&sync.uid()),
+            (sync.resource_version(), self.changes.count()),
+        );
+        if let Some(settled) =
+            settled.filter(|it| it.versions == versions && it.since.elapsed() < MAX_SETTLED)
+            && settled.head.is_current().await
+        {
+            return Ok(self.settle(&sync, settled));
+        }
         let is_deleted = sync.metadata.deletion_timestamp.is_some();
         if is_deleted {
             execute::release_all(client, &sync).await?;
@@ -166,13 +184,25 @@ impl State {
             return Ok(Action::requeue(Duration::ZERO));
         }
         let plan = plan::plan(&observed, Timestamp::now());
+        if plan.is_settled
+            && let Some(head) = self.observer.head(&observed)
+        {
+            self.metrics.record(&observed.sync, 0);
+            return Ok(self.settle(
+                &observed.sync,
+                Settled {
+                    versions,
+                    head,
+                    since: Instant::now(),
+                    interval: plan.requeue,
+                },
+            ));
+        }
         let mut sync = observed.sync;
         match execute::execute(&self.context, &mut sync, plan.actions).await {
             Ok(()) => {
                 self.metrics.record(&sync, plan.corrections);
-                Ok(Action::requeue(
-                    plan.requeue.mul_f64(0.9 + 0.1 * rand::random::<f64>()),
-                ))
+                Ok(poll_after(plan.requeue))
             }
             Err(failure) => {
                 tracing::warn!(
@@ -189,6 +219,10 @@ impl State {
             }
         }
     }
+}
+
+fn poll_after(interval: Duration) -> Action {
+    Action::requeue(interval.mul_f64(0.9 + 0.1 * rand::random::<f64>()))
 }
 
 #[allow(

@@ -18,6 +18,8 @@ use crate::observed::Change;
 use crate::repository::Failure;
 use crate::{execute, patch};
 
+const PAGE_SIZE: u32 = 100;
+
 /// The effect of manifests that have no error.
 pub(crate) struct DryRun {
     pub(crate) inventory: BTreeSet<Key>,
@@ -37,6 +39,10 @@ impl From<DynamicObject> for Trimmed {
         object.metadata.managed_fields = None;
         if let Some(Value::Object(status)) = object.data.get_mut("status") {
             status.shift_remove("nixFacterResult");
+            status.shift_remove("conditions");
+            if let Some(facts) = status.get_mut("hardwareFacts") {
+                *facts = json!({"os": facts["os"]});
+            }
         }
         Self(object)
     }
@@ -58,13 +64,22 @@ pub(crate) async fn list(client: &Client, sync: &GitSync) -> Result<Arc<Objects>
     for kind in Kind::ALL {
         let api = kind.api(client, &sync.namespace().unwrap_or_default());
         let failure = |error| execute::failure(&format!("list the {kind:?} objects"), &error);
-        let request = Request::new(api.resource_url()).list(&ListParams::default());
-        let request = request
-            .map_err(kube::Error::BuildRequest)
-            .map_err(failure)?;
-        let list: ObjectList<Trimmed> = client.request(request).await.map_err(failure)?;
-        for object in list {
-            objects.insert(Key::new(kind, &object.0.name_any()), object.with_type(kind));
+        let mut page = ListParams::default().limit(PAGE_SIZE);
+        loop {
+            let request = Request::new(api.resource_url()).list(&page);
+            let request = request
+                .map_err(kube::Error::BuildRequest)
+                .map_err(failure)?;
+            let list: ObjectList<Trimmed> = client.request(request).await.map_err(failure)?;
+            objects.extend(
+                list.items
+                    .into_iter()
+                    .map(|it| (Key::new(kind, &it.0.name_any()), it.with_type(kind))),
+            );
+            page.continue_token = list.metadata.continue_.filter(|it| !it.is_empty());
+            if page.continue_token.is_none() {
+                break;
+            }
         }
     }
     Ok(Arc::new(objects))

@@ -16,6 +16,7 @@
 //! | `schemas` | checks manifests without an API server, for `nico plan --ref` |
 
 mod admission;
+mod changes;
 mod client;
 mod controller;
 mod dry_run;

@@ -34,7 +34,37 @@ struct Inputs {
     keys: Keys,
 }
 
+/// A commit, and the means to check that its reference still names it.
+pub(crate) struct Head {
+    url: GitUrl,
+    reference: String,
+    credentials: Credentials,
+    commit: CommitId,
+}
+
+impl Head {
+    pub(crate) async fn is_current(&self) -> bool {
+        let lookup = nico_git::resolve(
+            &self.url,
+            flake_source::named(&self.reference),
+            &self.credentials,
+            LOOKUP_TIMEOUT,
+        );
+        lookup.await.is_ok_and(|it| it == self.commit)
+    }
+}
+
 impl Observer {
+    pub(crate) fn head(&self, observed: &Observed) -> Option<Head> {
+        let inputs = self.inputs(&observed.sync, observed.live.as_ref()?).ok()?;
+        Some(Head {
+            url: inputs.source.url,
+            reference: observed.sync.spec.reference.clone(),
+            credentials: inputs.credentials,
+            commit: observed.head.clone()?,
+        })
+    }
+
     pub(crate) async fn observe(&self, sync: GitSync) -> Observed {
         let mut observed = Observed {
             live: None,

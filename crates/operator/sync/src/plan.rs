@@ -46,6 +46,8 @@ pub(crate) struct Plan {
     /// The number of objects whose drift the actions correct.
     pub(crate) corrections: usize,
     pub(crate) requeue: Duration,
+    /// Whether there is nothing to do, and no change to the status of another object can alter that.
+    pub(crate) is_settled: bool,
 }
 
 pub(crate) fn plan(observed: &Observed, now: Timestamp) -> Plan {
@@ -87,11 +89,13 @@ pub(crate) fn plan(observed: &Observed, now: Timestamp) -> Plan {
         ..
     } = draft;
     let requeue = requeue(sync, &status, reason, now);
+    let is_synced = reason == SyncReason::Synced && status.pending_removals.is_empty();
     if status != before || !actions.is_empty() {
         actions.push(Action::SetStatus(Box::new(status)));
     }
     actions.extend(events.into_iter().map(Action::Publish));
     Plan {
+        is_settled: is_synced && actions.is_empty(),
         actions,
         corrections,
         requeue,
