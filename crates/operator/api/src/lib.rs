@@ -28,6 +28,7 @@ pub mod etcd_backup;
 pub mod etcd_restore;
 pub mod explanation;
 pub mod git_sync;
+mod instances;
 pub mod kubernetes_cluster;
 pub mod labels;
 pub mod log;
