@@ -73,7 +73,7 @@ impl Server {
         let monitor = Arc::new(Monitor::default());
         directory.upgrade().await?;
         monitor.warn(Source::Encryption, directory.encrypt().await?);
-        let storage = Arc::new(directory.database()?);
+        let storage = Arc::new(directory.database_for_serving()?);
         let registry = watch::Sender::new(directory.registry()?);
         // A CA without a registry would count as that of an earlier release.
         if !directory.certificates().exists() {

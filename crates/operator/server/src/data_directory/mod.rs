@@ -317,7 +317,17 @@ impl DataDirectory {
         Ok(())
     }
 
-    pub(crate) fn database(&self) -> Result<Durable, Error> {
+    /// Opens the database with exactly its stored revisions.
+    fn database(&self) -> Result<Durable, Error> {
+        let directory = self.locate(DATABASE).with_file_name("");
+        Ok(Durable::open_with_cipher(
+            &directory,
+            HISTORY,
+            self.cipher()?,
+        )?)
+    }
+
+    pub(crate) fn database_for_serving(&self) -> Result<Durable, Error> {
         let directory = self.locate(DATABASE).with_file_name("");
         Ok(Durable::open_with_heartbeats(
             &directory,
