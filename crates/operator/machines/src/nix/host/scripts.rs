@@ -26,25 +26,15 @@ pub(super) async fn run(
     timeout: Duration,
     redactor: &Redactor,
 ) -> Result<Vec<String>, HostError> {
-    let mut stdout = run_script(
-        session,
-        task,
-        &program(DIRECTORY, calls, false),
-        &[],
-        timeout,
-        redactor,
-    )
-    .await?;
-    if stdout.lines().next_back() == Some(MISSING) {
-        stdout = run_script(
-            session,
-            task,
-            &program(DIRECTORY, calls, true),
-            &[],
-            timeout,
-            redactor,
-        )
-        .await?;
+    // The process list and error messages show these.
+    let shown = calls.first().map_or(&[][..], |it| it.1);
+    let mut stdout = String::new();
+    for with_text in [false, true] {
+        let program = program(DIRECTORY, calls, with_text);
+        stdout = run_script(session, task, &program, shown, timeout, redactor).await?;
+        if stdout.lines().next_back() != Some(MISSING) {
+            break;
+        }
     }
     Ok(stdout
         .split(&format!("\n{SEPARATOR}\n"))
