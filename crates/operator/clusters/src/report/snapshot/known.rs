@@ -175,10 +175,10 @@ fn keyed<K>(mut guard: DeserializeGuard<K>) -> (Key, Result<Arc<K>, String>)
 where
     K: Resource<DynamicType = ()>,
 {
-    // The managers of a cluster's spec show where it differs from its manifest.
+    // The managers of a spec show where it differs from its manifest.
     let managers = &mut guard.meta_mut().managed_fields;
     match managers {
-        Some(all) if K::kind(&()) == "KubernetesCluster" => {
+        Some(all) if matches!(&*K::kind(&()), "KubernetesCluster" | "GitSync") => {
             all.retain(|it| it.subresource.is_none());
         }
         _ => *managers = None,
