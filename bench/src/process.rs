@@ -24,6 +24,14 @@ pub fn highest_memory(pid: u32) -> anyhow::Result<u64> {
     memory(pid, "VmHWM")
 }
 
+/// The heap and the stacks of a process, in bytes. Unlike the pages of its binary, the kernel cannot drop them.
+///
+/// # Errors
+/// If the process does not exist.
+pub fn heap(pid: u32) -> anyhow::Result<u64> {
+    memory(pid, "RssAnon")
+}
+
 fn memory(pid: u32, field: &str) -> anyhow::Result<u64> {
     let path = format!("/proc/{pid}/status");
     let status = fs::read_to_string(&path).with_context(|| format!("cannot read {path}"))?;

@@ -79,7 +79,7 @@ pub async fn measure(lab: &Lab, arguments: &Arguments) -> Result<Table> {
             .await?;
     }
     let mut table = Table::default();
-    for (index, (figure, unit)) in [("time", "s"), ("sent", "MB")].into_iter().enumerate() {
+    for (index, (figure, unit)) in [("time", "s"), ("sent", "kB")].into_iter().enumerate() {
         for (peer, figures) in &results[1..] {
             table.add(
                 figure,
@@ -92,7 +92,7 @@ pub async fn measure(lab: &Lab, arguments: &Arguments) -> Result<Table> {
     Ok(table)
 }
 
-/// Deploys a commit with a script, or else with NICO. Returns the seconds and the megabytes.
+/// Deploys a commit with a script, or else with NICO. Returns the seconds and the kilobytes.
 async fn deploy(lab: &Lab, script: Option<&str>, release: &str, motd: &str) -> Result<[f64; 2]> {
     let repository = lab.stack.sandbox().repository();
     repository.write(
@@ -118,7 +118,7 @@ async fn deploy(lab: &Lab, script: Option<&str>, release: &str, motd: &str) -> R
     }
     let figures = [
         started.elapsed().as_secs_f64(),
-        lab.ssh.megabytes().await[0] - sent,
+        (lab.ssh.megabytes().await[0] - sent) * 1000.0,
     ];
     for host in lab.stack.sandbox().hosts() {
         ensure!(

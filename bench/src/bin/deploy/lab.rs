@@ -5,7 +5,7 @@ use std::fmt::Debug;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use k8s_openapi::NamespaceResourceScope;
 use kube::api::{Patch, PatchParams};
 use kube::runtime::wait::await_condition;
@@ -56,13 +56,10 @@ impl Lab {
             sandbox.add_hosts(&Vec::from_iter(names.iter().map(String::as_str).zip(11..)))
         })?;
         let (gateway, key) = (sandbox.network().gateway(), sandbox.private_key()?);
-        let stack =
-            block_in_place(|| Stack::start(sandbox, &[("NIO_CONFIG_RECONCILE_INTERVAL", "120s")]))?;
-        let crds = json!({"apiVersion": "v1", "kind": "List", "items": Vec::from_iter(nico_api::crds::all().into_iter().map(|it| it.1))});
-        stack
-            .kubectl()
-            .run_with_input(&["create", "-f", "-"], &crds.to_string())
-            .await?;
+        let stack = block_in_place(|| match arguments.idle {
+            Some(_) => Stack::start_server(sandbox),
+            None => Stack::start(sandbox, &[("NIO_CONFIG_RECONCILE_INTERVAL", "120s")]),
+        })?;
         let mut lab = Self {
             client: stack.client().await?,
             stack,
@@ -71,31 +68,20 @@ impl Lab {
             api: Link::default(),
         };
 
-        let mut kubeconfig: Value = lab
-            .stack
-            .kubectl()
-            .run(&["config", "view", "--raw", "--output=json"])
-            .await?
-            .parse()?;
-        let cluster = &mut kubeconfig["clusters"][0]["cluster"];
-        let server: SocketAddr = cluster["server"]
-            .as_str()
-            .context("no server")?
-            .replace("https://", "")
-            .parse()?;
-        cluster["server"] = json!(format!("https://{}", lab.api.relay(gateway, server).await?));
-        cluster["tls-server-name"] = json!(server.ip());
-        let path = lab.stack.sandbox().directory().join("relayed.kubeconfig");
-        std::fs::write(&path, kubeconfig.to_string())?;
-        lab.stack.set_operator_kubeconfig(path);
-        block_in_place(|| lab.stack.start_operator())?;
-
+        if arguments.idle.is_none() {
+            lab.start_operator().await?;
+        }
         lab.apply::<k8s_openapi::api::core::v1::Secret>(
             "key",
             json!({"stringData": {"ssh-privatekey": key}}),
         )
         .await?;
         for host in lab.stack.sandbox().hosts() {
+            let units = host.run(&format!(
+                "seq -f bench%g.slice {} | xargs -r systemctl start",
+                arguments.units
+            ))?;
+            ensure!(units.status.success(), "cannot start the units");
             let mut address = SocketAddr::from((host.address(), 22));
             // The nodes of a cluster need their own addresses.
             if !arguments.cluster {
@@ -107,6 +93,37 @@ impl Lab {
             lab.hosts.insert(host.name().to_owned(), address);
         }
         Ok(lab)
+    }
+
+    async fn start_operator(&mut self) -> Result<()> {
+        let gateway = self.stack.sandbox().network().gateway();
+        let crds = json!({"apiVersion": "v1", "kind": "List", "items": Vec::from_iter(nico_api::crds::all().into_iter().map(|it| it.1))});
+        self.stack
+            .kubectl()
+            .run_with_input(&["create", "-f", "-"], &crds.to_string())
+            .await?;
+        let mut kubeconfig: Value = self
+            .stack
+            .kubectl()
+            .run(&["config", "view", "--raw", "--output=json"])
+            .await?
+            .parse()?;
+        let cluster = &mut kubeconfig["clusters"][0]["cluster"];
+        let server: SocketAddr = cluster["server"]
+            .as_str()
+            .context("no server")?
+            .replace("https://", "")
+            .parse()?;
+        cluster["server"] = json!(format!(
+            "https://{}",
+            self.api.relay(gateway, server).await?
+        ));
+        cluster["tls-server-name"] = json!(server.ip());
+        let path = self.stack.sandbox().directory().join("relayed.kubeconfig");
+        std::fs::write(&path, kubeconfig.to_string())?;
+        self.stack.set_operator_kubeconfig(path);
+        block_in_place(|| self.stack.start_operator())?;
+        Ok(())
     }
 
     pub async fn apply<K: Kind>(&self, name: &str, mut object: Value) -> Result<()> {

@@ -1,6 +1,7 @@
 //! Measures deployments to sandbox hosts. Needs root, and the binary `nico` beside this one.
 
 mod closure;
+mod idle;
 mod lab;
 mod link;
 mod rollout;
@@ -30,6 +31,12 @@ struct Arguments {
     /// Measure the rollouts of a README and a motd in a cluster instead.
     #[arg(long, conflicts_with_all = ["slow_link", "new_closure"])]
     cluster: bool,
+    /// Measure `nico server` for this long while its cluster is idle. Needs strace.
+    #[arg(long, value_name = "SECONDS", requires = "cluster")]
+    idle: Option<u32>,
+    /// Number of further systemd units on each host, which has about 40.
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    units: u16,
     /// The binary of colmena 0.5.
     #[arg(long, env = "NICO_BENCH_COLMENA", value_name = "FILE")]
     colmena: Option<PathBuf>,
@@ -47,6 +54,7 @@ fn main() -> Result<()> {
     tokio::runtime::Runtime::new()?.block_on(until_signal(async {
         let lab = lab::Lab::start(&arguments).await?;
         let table = match arguments.cluster {
+            true if let Some(seconds) = arguments.idle => idle::measure(&lab, seconds).await?,
             true => rollout::measure(&lab, &arguments).await?,
             false => closure::measure(&lab, &arguments).await?,
         };

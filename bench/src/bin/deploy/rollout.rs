@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use kube::api::{Api, ListParams};
 use nico_api::KubernetesCluster;
 use nico_api::labels::RECONCILE_AT;
-use nico_bench::process::highest_memory;
+use nico_bench::process::heap;
 use nico_bench::table::{Against, Table};
 use nico_sandbox::flake::SUBDIRECTORY;
 use serde_json::json;
@@ -16,6 +16,12 @@ use crate::{Arguments, medians};
 
 pub async fn measure(lab: &Lab, arguments: &Arguments) -> Result<Table> {
     let (repository, mut table) = (lab.stack.sandbox().repository(), Table::default());
+    repository.write(
+        "k3s.nix",
+        &repository
+            .read("k3s.nix")?
+            .replace("RENEW_SECONDS=2", "RENEW_SECONDS=10"),
+    )?;
     repository.write("motd", "")?;
     repository.write(
         "system.nix",
@@ -46,22 +52,22 @@ pub async fn measure(lab: &Lab, arguments: &Arguments) -> Result<Table> {
             Against::Nothing,
         );
     }
-    let memory = highest_memory(
+    let memory = heap(
         lab.stack
             .operator_pid()
             .context("the operator has stopped")?,
     )?;
     table.add(
-        "the operator's peak memory",
+        "the operator's heap",
         memory as f64 / 1e6,
         "MB",
-        Against::AtMost(80.0),
+        Against::AtMost(60.0),
     );
     Ok(table)
 }
 
 /// Commits, and returns the seconds, the megabytes and the writes until every node has the commit.
-async fn roll_out(lab: &Lab) -> Result<[f64; 3]> {
+pub async fn roll_out(lab: &Lab) -> Result<[f64; 3]> {
     let (repository, names) = (
         lab.stack.sandbox().repository(),
         Vec::from_iter(lab.hosts.keys()),

@@ -7,6 +7,7 @@
 mod hosts;
 mod operator;
 mod server;
+mod sync;
 mod web_ui;
 mod world;
 
@@ -45,6 +46,8 @@ struct Arguments {
 enum Command {
     /// Measure the memory of `nico server` after many probes in a short time.
     Server(server::Arguments),
+    /// Measure a Git sync of 1,000 Machines that finds no change.
+    Sync,
     /// Be the machines.
     #[command(hide = true)]
     Hosts(hosts::Arguments),
@@ -54,8 +57,8 @@ enum Command {
 /// and then say nothing.
 const SILENT_PER_TEN: usize = 1;
 
-/// What the operator may use of memory with 5,000 machines, in MB.
-const MEMORY_LIMIT: f64 = 150.0;
+/// The limit of the operator's heap with 5,000 machines, in MB.
+const MEMORY_LIMIT: f64 = 125.0;
 
 fn main() -> anyhow::Result<()> {
     let arguments = Arguments::parse();
@@ -66,6 +69,9 @@ fn main() -> anyhow::Result<()> {
             let nico = nico_bench::spawn::nico(arguments.nico.as_deref())?;
             runtime.block_on(until_signal(server::measure(&nico, &server)))
         }
+        Some(Command::Sync) => runtime.block_on(until_signal(sync::measure(
+            &nico_bench::spawn::nico(arguments.nico.as_deref())?,
+        ))),
         None => runtime.block_on(until_signal(measure(&arguments))),
     }
 }
@@ -162,7 +168,7 @@ async fn measure_size(
     );
     let highest = operator.highest_memory();
     table.add(
-        name("highest memory of the operator"),
+        name("largest heap of the operator"),
         highest,
         "MB",
         Against::AtMost(MEMORY_LIMIT),

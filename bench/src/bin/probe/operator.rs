@@ -66,12 +66,12 @@ impl Operator {
         Ok(operator)
     }
 
-    /// Resident memory, in MB.
+    /// The heap, in MB.
     pub fn memory(&self) -> anyhow::Result<f64> {
-        Ok(process::resident_memory(self.pid()?)? as f64 / 1e6)
+        Ok(process::heap(self.pid()?)? as f64 / 1e6)
     }
 
-    /// The highest resident memory that was seen, in MB.
+    /// The largest heap that was seen, in MB.
     pub fn highest_memory(&self) -> f64 {
         self.highest
     }

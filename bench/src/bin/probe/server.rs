@@ -1,4 +1,4 @@
-//! Memory of `nico server` after a day's worth of probes, run at speed.
+//! The heap of `nico server` after a day's worth of probes, run at speed.
 //!
 //! The Machines come from a Git sync, and a browser tab follows the overview.
 
@@ -54,27 +54,29 @@ pub async fn measure(nico: &Path, arguments: &Arguments) -> anyhow::Result<()> {
     let pid = server.pid().context("the server has ended")?;
     let tab = web_ui::follow_overview(nico, &server).await?;
     let world = World::start(server, machines.try_into()?, 0).await?;
-    let _remote = world.sync_machines(machines.try_into()?).await?;
-    let (started, mut done) = (Instant::now(), 0);
+    let _remote = world
+        .sync_machines(machines.try_into()?, Duration::from_mins(1))
+        .await?;
+    let (started, mut done, mut heap) = (Instant::now(), 0, 0);
     while done < machines * probes {
-        tokio::time::sleep(Duration::from_secs(10)).await;
+        for _ in 0..100 {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+            heap = heap.max(process::heap(pid)?);
+        }
         done = metrics::sum(&metrics::page(port).await?, "nio_ssh_connections_total{");
         ensure!(
             done > 0 || started.elapsed() < PATIENCE,
             "no machine is probed"
         );
         ensure!(!tab.is_finished(), "the live updates have ended");
-        eprintln!(
-            "{done} probes: {} MB",
-            process::resident_memory(pid)? / 1_000_000
-        );
+        eprintln!("{done} probes: {} MB", process::heap(pid)? / 1_000_000);
     }
     let mut table = Table::default();
     table.add(
-        format!("{machines} machines, {done} probes: highest memory of the server"),
-        process::highest_memory(pid)? as f64 / 1e6,
+        format!("{machines} machines, {done} probes: largest heap of the server"),
+        heap as f64 / 1e6,
         "MB",
-        Against::AtMost(if machines <= 10 { 80.0 } else { 150.0 }),
+        Against::AtMost(if machines <= 10 { 40.0 } else { 100.0 }),
     );
     println!("{table}");
     Ok(())

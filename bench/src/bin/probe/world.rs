@@ -1,6 +1,7 @@
 //! Surroundings of the operator: the API server and the machines, each a process of its own.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::Context;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -111,7 +112,11 @@ impl World {
     }
 
     /// Commits this many Machines, and lets a Git sync apply them from the returned server.
-    pub async fn sync_machines(&self, number: usize) -> anyhow::Result<GitServer> {
+    pub async fn sync_machines(
+        &self,
+        number: usize,
+        interval: Duration,
+    ) -> anyhow::Result<GitServer> {
         let root = self.api_server.folder().join("remote");
         let repository = root.join("clusters");
         git::init(&repository).await?;
@@ -121,7 +126,10 @@ impl World {
         }
         git::commit(&repository).await?;
         let server = GitServer::start(&root, None).await?;
-        let spec = GitSyncSpec::new(server.url("clusters"));
+        let spec = GitSyncSpec {
+            interval: interval.into(),
+            ..GitSyncSpec::new(server.url("clusters"))
+        };
         nico_sync::enable(&self.api_server.client(), "default", "main", spec).await?;
         Ok(server)
     }

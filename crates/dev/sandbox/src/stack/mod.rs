@@ -121,7 +121,10 @@ impl Stack {
     }
 
     /// Starts `nico server`, which takes the place of both processes.
-    pub(crate) fn start_server(sandbox: Sandbox) -> Result<Self, StackError> {
+    ///
+    /// # Errors
+    /// When it does not become ready.
+    pub fn start_server(sandbox: Sandbox) -> Result<Self, StackError> {
         let (directory, address) = (sandbox.directory(), sandbox.network().management());
         create_directories(&sandbox)?;
         let mut command = on_management_host(&sandbox)?;
@@ -232,6 +235,11 @@ impl Stack {
     /// The pid of the operator, if it runs.
     pub fn operator_pid(&self) -> Option<u32> {
         self.operator.as_ref().map(Daemon::pid)
+    }
+
+    /// The pid of `nico apiserver` or `nico server`.
+    pub fn server_pid(&self) -> u32 {
+        self.apiserver.pid()
     }
 
     /// The sandbox below.
