@@ -127,6 +127,7 @@ impl Notifier {
     async fn run(mut self, has_syncs: bool) {
         let unwatched = Snapshot {
             leases: Known::of([]),
+            operations: Known::of([]),
             netboot: Known::of([]),
             logs: Known::of([]),
             syncs: if has_syncs {

@@ -15,7 +15,10 @@ use kube::api::ListParams;
 use kube::core::{DeserializeGuard, NamespaceResourceScope};
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client, Resource};
-use nico_api::{GitSync, KubernetesCluster, Machine, NixosConfiguration, log, netboot, operator};
+use nico_api::{
+    GitSync, KubernetesCluster, Machine, MachineOperation, NixosConfiguration, log, netboot,
+    operator,
+};
 use serde_json::{Value, json};
 
 use nico_runtime::paging::small_pages;
@@ -47,6 +50,8 @@ pub struct Snapshot {
     pub leases: Known<Lease>,
     /// The GitSyncs of the scope. Optional, because only the NICO server has them.
     pub syncs: Known<GitSync>,
+    /// The MachineOperations of the scope. Optional, because older installations lack their CRD.
+    pub operations: Known<MachineOperation>,
     /// The ConfigMaps of network boot. Optional, because it is off by default.
     pub netboot: Known<ConfigMap>,
     /// The Secrets with the logs of failures. Optional, because only some users may read them.
@@ -62,6 +67,7 @@ enum Update {
     Configuration(Box<WatchItem<NixosConfiguration>>),
     Lease(Box<WatchItem<Lease>>),
     Sync(Box<WatchItem<GitSync>>),
+    Operation(Box<WatchItem<MachineOperation>>),
     Netboot(Box<WatchItem<ConfigMap>>),
     Log(Box<WatchItem<Secret>>),
 }
@@ -69,7 +75,7 @@ enum Update {
 impl Snapshot {
     /// Reads a snapshot once.
     pub async fn read(client: &Client, scope: &Scope) -> Self {
-        let (clusters, machines, configurations, leases, syncs, netboot, logs, server) = tokio::join!(
+        let (clusters, machines, configurations, leases, syncs, operations, netboot, logs, server) = tokio::join!(
             read_clusters(client, scope),
             Known::read_all(api(client, scope)),
             Known::read_all(api(client, scope)),
@@ -77,6 +83,7 @@ impl Snapshot {
                 Api::all(client.clone()),
                 ListParams::default().fields(&named(operator::LEASE))
             ),
+            Known::read_all(api(client, scope)),
             Known::read_all(api(client, scope)),
             Known::list_matching(
                 api(client, scope),
@@ -94,6 +101,7 @@ impl Snapshot {
             configurations,
             leases,
             syncs,
+            operations,
             netboot,
             logs,
             server,
@@ -123,6 +131,7 @@ impl Snapshot {
         )
         .default_backoff();
         let syncs = watcher(api(client, scope), every.clone()).default_backoff();
+        let operations = watcher(api(client, scope), every.clone()).default_backoff();
         let netboot = watcher(
             api(client, scope),
             every.clone().fields(&named(netboot::NAME)),
@@ -156,6 +165,10 @@ impl Snapshot {
                 syncs.map(Box::new).map(Update::Sync).boxed(),
             ),
             (
+                self.operations.is_read(),
+                operations.map(Box::new).map(Update::Operation).boxed(),
+            ),
+            (
                 self.netboot.is_read(),
                 netboot.map(Box::new).map(Update::Netboot).boxed(),
             ),
@@ -184,6 +197,7 @@ impl Snapshot {
             Update::Configuration(item) => self.configurations.apply(*item),
             Update::Lease(item) => self.leases.apply(*item),
             Update::Sync(item) => self.syncs.apply(*item),
+            Update::Operation(item) => self.operations.apply(*item),
             Update::Netboot(item) => self.netboot.apply(*item),
             Update::Log(item) => self.logs.apply(*item),
         }
@@ -195,6 +209,7 @@ impl Snapshot {
             && self.configurations.is_loaded()
             && self.leases.is_loaded()
             && self.syncs.is_loaded()
+            && self.operations.is_loaded()
             && self.netboot.is_loaded()
             && self.logs.is_loaded()
     }

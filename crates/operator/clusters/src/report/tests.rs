@@ -490,6 +490,28 @@ fn the_status_shows_a_rollback_the_git_sync_and_the_problems_of_the_server() {
 }
 
 #[test]
+fn an_ineffective_field_of_an_operation_is_shown_until_it_has_finished() {
+    let warnings = ["Pending", "Succeeded"].map(|phase| {
+        let operation = serde_json::json!({
+            "metadata": {"name": "a"}, "status": {"phase": phase},
+            "spec": {"machineRef": {"name": "w-01"}, "type": "Reboot", "netboot": true},
+        });
+        let snapshot = Snapshot {
+            operations: Known::of([serde_json::from_value(operation).unwrap()]),
+            ..Snapshot::default()
+        };
+        status::report(&snapshot, at(0)).warnings.concat()
+    });
+    assert_eq!(
+        warnings,
+        [
+            "MachineOperation a: spec.netboot has no effect with `type: Reboot`",
+            ""
+        ]
+    );
+}
+
+#[test]
 fn a_kubeconfig_that_expires_soon_is_a_warning_with_advice() {
     let mut world = five();
     assert_eq!(report(&world).clusters[0].warnings, [""; 0]);

@@ -8,7 +8,7 @@ mod ownership;
 #[cfg(test)]
 mod tests;
 
-use nico_api::{GitSync, KubernetesCluster, Machine, NixosConfiguration, labels};
+use nico_api::{GitSync, KubernetesCluster, Machine, MachineOperation, NixosConfiguration, labels};
 use nico_terminal::text::{abridge, printable};
 use serde_json::{Value, json};
 
@@ -69,11 +69,14 @@ pub fn ineffective_outside_clusters<'a>(
     machines: impl Iterator<Item = &'a Machine>,
     configurations: impl Iterator<Item = &'a NixosConfiguration>,
     syncs: impl Iterator<Item = &'a GitSync>,
+    operations: impl Iterator<Item = &'a MachineOperation>,
 ) -> Vec<String> {
     let machines = machines.filter(|it| it.spec.node.is_some() || it.spec.power.is_some());
+    let operations = operations.filter(|it| !it.is_finished());
     let objects = (machines.map(|it| ("Machine", &it.metadata, json!(it.spec))))
         .chain(configurations.map(|it| ("NixosConfiguration", &it.metadata, json!(it.spec))))
         .chain(syncs.map(|it| ("GitSync", &it.metadata, json!(it.spec))))
+        .chain(operations.map(|it| ("MachineOperation", &it.metadata, json!(it.spec))))
         .filter(|it| {
             !it.1
                 .labels

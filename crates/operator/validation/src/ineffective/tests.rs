@@ -157,8 +157,9 @@ fn groups_and_domains_do_not_read_the_labels_of_the_node() {
 fn a_machine_is_reported_by_itself_until_a_cluster_claims_it() {
     let spec = json!({"node": {"labels": {"kubernetes.io/os": "a"}}});
     let mut machine = Machine::new("w", serde_json::from_value(spec).unwrap());
-    let warnings =
-        |it: &Machine| ineffective_outside_clusters([it].into_iter(), [].iter(), [].iter());
+    let warnings = |it: &Machine| {
+        ineffective_outside_clusters([it].into_iter(), [].iter(), [].iter(), [].iter())
+    };
     assert!(warnings(&machine)[0].starts_with("Machine w: spec.node.labels"));
     machine.metadata.labels = Some([(labels::CLUSTER.to_owned(), "home".to_owned())].into());
     assert!(warnings(&machine).is_empty());

@@ -37,6 +37,7 @@ pub fn report(snapshot: &Snapshot, now: Timestamp) -> StatusReport {
             snapshot.machines.iter(),
             snapshot.configurations.iter(),
             snapshot.syncs.iter(),
+            snapshot.operations.iter(),
         ),
     }
 }
