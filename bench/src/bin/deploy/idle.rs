@@ -1,9 +1,8 @@
 //! Traces `nico server` and its child processes beside a cluster in which nothing happens, and scales the counts to a day.
 
-use std::time::Duration;
-
 use anyhow::{Result, ensure};
-use nico_api::GitSync;
+use k8s_openapi::jiff::Timestamp;
+use nico_api::{GitSync, Machine};
 use nico_bench::table::{Against, Table};
 use nico_sandbox::flake::SUBDIRECTORY;
 use serde_json::json;
@@ -12,9 +11,6 @@ use tokio::process::Command;
 use crate::lab::Lab;
 use crate::rollout;
 
-/// Each machine is probed once more after its activation.
-const SETTLING: Duration = Duration::from_secs(80);
-
 pub async fn measure(lab: &Lab, seconds: u32) -> Result<Table> {
     let sandbox = lab.stack.sandbox();
     sandbox.repository().write("manifests/none.yaml", "")?;
@@ -22,7 +18,14 @@ pub async fn measure(lab: &Lab, seconds: u32) -> Result<Table> {
         json!({"gitRepo": sandbox.repository().url(), "path": format!("{SUBDIRECTORY}/manifests")});
     lab.apply::<GitSync>("main", json!({"spec": spec})).await?;
     rollout::roll_out(lab).await?;
-    tokio::time::sleep(SETTLING).await;
+    // The first probe after an activation still has news.
+    let end = Timestamp::now();
+    for name in lab.hosts.keys() {
+        lab.wait_for(name, |it: &Machine| {
+            Some(it.status.as_ref()?.last_seen_time.as_ref()?.0 > end)
+        })
+        .await?;
+    }
     let script = r#"cd "$(mktemp -d)"; timeout "$0" strace -ff -y -s 0 -o trace -e trace=/write,/sync,connect -p "$1" || cat trace.*; rm -r "$PWD""#;
     let output = Command::new("sh")
         .args(["-ec", script])
