@@ -142,7 +142,10 @@ impl Reconciler {
             let is_stale = plan.changes_control_plane(&observed)
                 && self.observer.inspections.expire(observed.uid(), started);
             let before = observed.cluster.status.clone().unwrap_or_default();
-            let has_events = !transitions::between(&before, &plan.status).is_empty();
+            // One node's Event depends on no other member, and a list for each would be quadratic.
+            let has_events = transitions::between(&before, &plan.status)
+                .iter()
+                .any(|it| it.reason != transitions::NODE_READY);
             let only_waits = plan.actions.is_empty() && !has_events;
             if !is_stale
                 && (only_waits
@@ -237,7 +240,7 @@ impl Reconciler {
                 "cannot store the cause of a failure"
             );
         }
-        let written = status::apply(
+        let written = status::write(
             &self.context.client,
             labels::CLUSTER_CONTROLLER,
             &observed.cluster,
@@ -245,7 +248,7 @@ impl Reconciler {
         )
         .await;
         match written {
-            Ok(_) => {}
+            Ok(()) => {}
             Err(kube::Error::Api(status)) if status.code == 404 => return Ok(()),
             Err(error) => return Err(Error::Status(error)),
         }

@@ -15,11 +15,13 @@ use nico_runtime::events::{Event, EventKind};
 pub use actions::of_action;
 pub use outcome::{Outcome, RolloutResult, rollout_result};
 
+pub(crate) const NODE_READY: &str = "NodeReady";
+
 /// Returns the Events for a status change. Each transition is reported once.
 pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus) -> Vec<Event> {
     let mut events = vec![];
     for machine in ready_nodes(after).difference(&ready_nodes(before)) {
-        events.push(normal("NodeReady", format!("Machine {machine} is ready")));
+        events.push(normal(NODE_READY, format!("Machine {machine} is ready")));
     }
     let drifted = after.drifted_machines.iter();
     for machine in drifted.filter(|it| !before.drifted_machines.contains(it)) {

@@ -83,7 +83,7 @@ pub(crate) async fn record(
         last_applied_time: Some(Time(now)),
         ..MachineStatus::default()
     };
-    status::apply(client, CONFIGURATION_CONTROLLER, machine, desired).await?;
+    status::write(client, CONFIGURATION_CONTROLLER, machine, desired).await?;
     Ok(())
 }
 
@@ -143,7 +143,7 @@ pub(crate) async fn release(
         conditions,
         ..MachineStatus::default()
     };
-    status::apply(client, CONFIGURATION_CONTROLLER, machine, desired).await?;
+    status::write(client, CONFIGURATION_CONTROLLER, machine, desired).await?;
     Ok(())
 }
 

@@ -293,7 +293,7 @@ impl Notifier {
             .any(|it| it.failing_providers != errors)
         {
             let fields = serde_json::json!({"failingProviders": errors});
-            status::apply(&self.context.client, store::MANAGER, &self.cluster, fields).await?;
+            status::write(&self.context.client, store::MANAGER, &self.cluster, fields).await?;
         }
         Ok(())
     }

@@ -115,7 +115,7 @@ async fn report(
         ),
         ..status.clone()
     };
-    status::apply(
+    status::write(
         &environment.context.client,
         BACKUP_CONTROLLER,
         backup,

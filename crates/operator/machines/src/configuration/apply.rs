@@ -492,7 +492,7 @@ impl<'a> Run<'a> {
     async fn write(&self) -> Result<(), kube::Error> {
         let client = &self.reconciler.context.client;
         let status = self.progress.status();
-        status::apply(client, CONFIGURATION_CONTROLLER, self.configuration, status).await?;
+        status::write(client, CONFIGURATION_CONTROLLER, self.configuration, status).await?;
         Ok(())
     }
 

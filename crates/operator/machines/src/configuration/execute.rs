@@ -273,7 +273,7 @@ async fn report(
     }
     let client = &reconciler.context.client;
     let status = progress.status();
-    let written = status::apply(client, CONFIGURATION_CONTROLLER, configuration, status).await;
+    let written = status::write(client, CONFIGURATION_CONTROLLER, configuration, status).await;
     ignore_not_found(written).map_err(failed("write the status"))?;
     let reason = |status: Option<&NixosConfigurationStatus>| {
         let ready = condition::find(&status?.conditions, READY)?;

@@ -120,10 +120,9 @@ async fn apply(
     machine: &Machine,
     status: serde_json::Value,
 ) -> Result<(), ExecuteError> {
-    match status::apply(&context.client, manager, machine, status).await {
-        Ok(_) => Ok(()),
+    match status::write(&context.client, manager, machine, status).await {
         // The Machine was deleted during the probe.
         Err(kube::Error::Api(response)) if response.code == 404 => Ok(()),
-        Err(error) => Err(ExecuteError::Status(error)),
+        result => result.map_err(ExecuteError::Status),
     }
 }

@@ -50,7 +50,7 @@ impl Run<'_> {
         let attempt = status.last_attempt.get_or_insert_default();
         (attempt.progress, attempt.percent) = (progress, percent.flatten());
         let client = &self.reconciler.context.client;
-        if let Err(error) = status::apply(
+        if let Err(error) = status::write(
             client,
             CONFIGURATION_CONTROLLER,
             self.configuration,
