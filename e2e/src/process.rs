@@ -31,6 +31,11 @@ impl Process {
         self.child.id()
     }
 
+    /// Whether the process has yet to exit.
+    pub fn is_running(&mut self) -> bool {
+        matches!(self.child.try_wait(), Ok(None))
+    }
+
     /// Its output so far.
     pub fn log(&self) -> String {
         fs::read_to_string(&self.log).unwrap_or_default()

@@ -27,7 +27,7 @@ async fn machines_form_a_cluster_although_they_move_after_their_installation() -
         "flake.nix",
         &repository.read("flake.nix")?.replace(
             "= system options;",
-            "= system options; config.system.build.diskoScript = kubernetes;",
+            "= system options; config.system.build.diskoScript = system { name = \"disko\"; };",
         ),
     )?;
     repository.commit("Add a disk layout")?;

@@ -6,6 +6,7 @@ mod cluster;
 mod credentials;
 mod installation;
 mod lifecycle;
+mod owner;
 mod rbac;
 mod upkeep;
 mod virtual_ip;

@@ -5,6 +5,7 @@
   pkgs,
   config,
   packages,
+  ...
 }:
 let
   lines = line: set: builtins.concatStringsSep "\n" (lib.mapAttrsToList line set);

@@ -11,7 +11,7 @@ mod progress;
 use std::fs;
 use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt;
-use std::os::unix::process::CommandExt;
+use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
@@ -192,6 +192,15 @@ impl Host {
         if self.is_on() {
             return Ok(());
         }
+        self.start()?;
+        self.wait_for_ssh()
+    }
+
+    /// Starts the host afresh, and does not wait for it.
+    ///
+    /// # Errors
+    /// If its namespaces cannot be created.
+    pub fn start(&mut self) -> Result<(), HostError> {
         // One that went down by itself left something.
         self.power_off();
         let script = self.directory.join("boot.sh");
@@ -238,7 +247,7 @@ impl Host {
             source,
         })?;
         self.power = Some(child);
-        self.wait_for_ssh()
+        Ok(())
     }
 
     fn wait_for_ssh(&mut self) -> Result<(), HostError> {
@@ -296,6 +305,12 @@ impl Host {
     pub fn is_on(&mut self) -> bool {
         let power = self.power.as_mut();
         power.is_some_and(|child| matches!(child.try_wait(), Ok(None)))
+    }
+
+    /// Whether the host has shut itself down for a reboot. The kernel reports that as a `SIGHUP` of its first process.
+    pub fn wants_reboot(&mut self) -> bool {
+        let status = self.power.as_mut().and_then(|it| it.try_wait().ok()?);
+        status.is_some_and(|it| it.signal() == Some(1))
     }
 
     /// Stops the SSH server from answering: connections are opened, and then nothing comes.

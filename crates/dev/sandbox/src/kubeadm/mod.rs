@@ -40,6 +40,7 @@ const FLAKE: &[(&str, &str)] = &[
     ("flake.nix", include_str!("flake/flake.nix")),
     ("flannel-plugin.sh", include_str!("flake/flannel-plugin.sh")),
     ("flannel.sh", include_str!("flake/flannel.sh")),
+    ("from-modules.nix", include_str!("flake/from-modules.nix")),
     ("leave.sh", include_str!("flake/leave.sh")),
     ("node.nix", include_str!("flake/node.nix")),
     module!("kubeadm/configuration.nix"),

@@ -11,6 +11,7 @@ use std::process::Command;
 use crate::command::CommandError;
 use crate::distribution::Release;
 use crate::host::{Host, HostError, Init};
+use crate::kubeadm::Kubeadm;
 use crate::network::Addresses;
 use crate::sandbox::{FIVE_HOSTS, Sandbox, SandboxError};
 pub use shell::{ShellError, open_shell, run, run_with};
@@ -77,6 +78,28 @@ impl Tutorial {
         if let Some(release) = release {
             release.install(&mut sandbox)?;
         }
+        Self::in_sandbox(sandbox, hosts, release)
+    }
+
+    /// Like [`Self::create`], for the flake of `nico init --distribution kubeadm`.
+    ///
+    /// # Errors
+    /// If a part cannot be created. The others are removed.
+    pub fn create_with_kubeadm(
+        nico: &Path,
+        hosts: &[(&str, u8)],
+        kubeadm: &Kubeadm,
+    ) -> Result<Self, SandboxError> {
+        let mut sandbox = Sandbox::create_with(nico, Addresses::Isolated)?;
+        kubeadm.install(&mut sandbox)?;
+        Self::in_sandbox(sandbox, hosts, None)
+    }
+
+    fn in_sandbox(
+        mut sandbox: Sandbox,
+        hosts: &[(&str, u8)],
+        release: Option<&Release>,
+    ) -> Result<Self, SandboxError> {
         sandbox.add_hosts(&[hosts, &[(GIT_SERVER, 3)]].concat())?;
         let mut git_server = sandbox.take_last_host().expect("a host was added");
         prepare(&git_server, SERVE_GIT)?;

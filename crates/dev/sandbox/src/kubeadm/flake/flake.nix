@@ -21,17 +21,6 @@
             workers = [ ];
           };
 
-      # Named as in nixpkgs, because NICO reads the version of Kubernetes from the closure.
-      kubernetes = derivation {
-        name = "kubernetes-${settings.version}";
-        system = platform;
-        builder = "/bin/sh";
-        args = [
-          "-c"
-          "/bin/mkdir -p $out/bin && for name in kubeadm kubectl kubelet; do /bin/ln -s /opt/kubernetes/${settings.version}/$name $out/bin; done && /bin/ln -s /opt/kubernetes/bin/etcdctl /opt/kubernetes/bin/etcdutl $out/bin"
-        ];
-      };
-
       configuration = options: { config.system.build.toplevel = system options; };
 
       member = role: node: {
@@ -40,7 +29,6 @@
           import ./node.nix {
             inherit
               cluster
-              kubernetes
               node
               role
               settings

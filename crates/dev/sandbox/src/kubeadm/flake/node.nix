@@ -1,12 +1,22 @@
 # The system of one node: containerd, the kubelet, the Pod network, keepalived, and the units that run kubeadm.
 {
   cluster,
-  kubernetes,
   node,
   role,
   settings,
 }:
 let
+  # Named as in nixpkgs, because NICO reads the version of Kubernetes from the closure.
+  kubernetes = derivation {
+    name = "kubernetes-${settings.version}";
+    system = import ./platform.nix;
+    builder = "/bin/sh";
+    args = [
+      "-c"
+      "/bin/mkdir -p $out/bin && for name in kubeadm kubectl kubelet; do /bin/ln -s /opt/kubernetes/${settings.version}/$name $out/bin; done && /bin/ln -s /opt/kubernetes/bin/etcdctl /opt/kubernetes/bin/etcdutl $out/bin"
+    ];
+  };
+
   plugins = derivation {
     name = "cni-plugins";
     system = import ./platform.nix;

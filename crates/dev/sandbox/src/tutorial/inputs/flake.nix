@@ -18,11 +18,11 @@
       packages = builtins.mapAttrs (name: it: it versions.${name}) (import ./sandbox/package.nix { inherit platform; });
 
       toplevel =
-        config:
+        specialArgs: config:
         let
           inherit (config.users.users.root.openssh.authorizedKeys) keyFiles;
           parts = import ./sandbox/from-modules.nix {
-            inherit config packages pkgs;
+            inherit config packages pkgs specialArgs;
             lib = import ./nixpkgs/lib;
           };
         in
@@ -46,7 +46,8 @@
         arguments:
         let
           inherit (import ./nixpkgs/nixos/lib/eval-config.nix arguments) config;
-          inherit (toplevel config) options;
+          system = toplevel arguments.specialArgs config;
+          inherit (system) options;
           withSource = name: file: config.environment.etc.${name} or { } // file;
         in
         {
@@ -56,7 +57,7 @@
               etc = builtins.mapAttrs withSource options.environment.etc;
             };
             system.build = {
-              toplevel = builtins.seq config.system.build.toplevel (toplevel config);
+              toplevel = builtins.seq config.system.build.toplevel system;
               ${if config ? disko then "diskoScript" else null} = builtins.deepSeq config.disko.devices packages.k3s;
             };
           };

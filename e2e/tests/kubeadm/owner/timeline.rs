@@ -1,0 +1,65 @@
+//! The clock of a run, and the record of what happens.
+
+use std::fs;
+use std::path::PathBuf;
+use std::time::Instant;
+
+use anyhow::{Result, ensure};
+
+pub struct Timeline {
+    start: Instant,
+    violations: Vec<String>,
+}
+
+impl Timeline {
+    pub fn start() -> Self {
+        Self {
+            start: Instant::now(),
+            violations: vec![],
+        }
+    }
+
+    /// The seconds since the start, in which all times of the scenario are given.
+    pub fn now(&self) -> u64 {
+        self.start.elapsed().as_secs()
+    }
+
+    pub fn add(&self, text: &str) {
+        nico_e2e::say(&format!(
+            "{} {:4} s  {text}",
+            jiff::Timestamp::now().strftime("%T"),
+            self.now()
+        ));
+    }
+
+    /// The run continues, because it may find more.
+    pub fn violation(&mut self, text: &str) {
+        self.add(&format!("VIOLATION: {text}"));
+        self.violations.push(format!("at {} s: {text}", self.now()));
+    }
+
+    pub fn result(&self) -> Result<()> {
+        ensure!(self.violations.is_empty(), "{}", self.violations.join("\n"));
+        Ok(())
+    }
+}
+
+/// Follows a file that grows.
+pub struct Tail {
+    path: PathBuf,
+    offset: usize,
+}
+
+impl Tail {
+    pub fn new(path: PathBuf) -> Self {
+        Self { path, offset: 0 }
+    }
+
+    /// The complete lines that are new since the last call.
+    pub fn read(&mut self) -> String {
+        let mut text = fs::read_to_string(&self.path).unwrap_or_default();
+        text.truncate(text.rfind('\n').map_or(0, |it| it + 1));
+        let known = std::mem::replace(&mut self.offset, text.len());
+        text.split_off(known)
+    }
+}

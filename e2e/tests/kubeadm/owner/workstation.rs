@@ -1,0 +1,74 @@
+//! The owner's computer, which also runs the NICO server, the plugs and the client.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
+use std::process::Command;
+
+use anyhow::Result;
+use nico_e2e::{Process, output, say};
+use nico_sandbox::tutorial::Tutorial;
+
+pub struct Workstation {
+    pub tutorial: Tutorial,
+    distribution: &'static str,
+}
+
+impl Workstation {
+    pub fn new(tutorial: Tutorial, distribution: &'static str) -> Result<Self> {
+        let home = tutorial.home();
+        fs::create_dir_all(home.join("www/cgi-bin"))?;
+        for (path, script) in [
+            ("client.sh", include_str!("client.sh")),
+            ("owner.sh", include_str!("owner.sh")),
+            ("www/cgi-bin/phone", include_str!("phone.sh")),
+            ("www/cgi-bin/plug", include_str!("plug.sh")),
+        ] {
+            fs::write(home.join(path), script)?;
+            fs::set_permissions(home.join(path), fs::Permissions::from_mode(0o755))?;
+        }
+        Ok(Self {
+            tutorial,
+            distribution,
+        })
+    }
+
+    pub fn path(&self, name: &str) -> PathBuf {
+        self.tutorial.home().join(name)
+    }
+
+    /// Runs a script that can use the functions of `owner.sh`.
+    pub fn run(&self, script: &str) -> Result<String> {
+        output(&mut self.command(script)?)
+    }
+
+    /// Starts such a script, and appends its output to `NAME.log`.
+    pub fn start(&self, name: &str, script: &str) -> Result<Process> {
+        Process::start(
+            self.command(&format!("exec &>>{name}.log; {script}"))?,
+            self.path("shell.log"),
+        )
+    }
+
+    fn command(&self, script: &str) -> Result<Command> {
+        let mut command = self.tutorial.on_workstation()?;
+        command
+            .env("DISTRIBUTION", self.distribution)
+            .env("NO_COLOR", "1")
+            .args(["bash", "-ec", &format!(". ./owner.sh; {script}")]);
+        Ok(command)
+    }
+
+    /// Prints the status, and keeps the logs and a support bundle.
+    pub fn save_logs(&self) {
+        let directory = format!(
+            "{}/owner-{}",
+            env!("CARGO_TARGET_TMPDIR"),
+            self.tutorial.sandbox().id()
+        );
+        let script = format!(
+            "exec 2>&1; mkdir -p '{directory}'; cp *.log '{directory}'; nico status || true; nico support-bundle --file '{directory}/bundle.tar.gz'"
+        );
+        say(&self.run(&script).unwrap_or_else(|error| error.to_string()));
+    }
+}
