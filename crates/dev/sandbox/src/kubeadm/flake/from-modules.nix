@@ -33,7 +33,7 @@ let
 in
 parts
 // {
-  etc = etc // parts.etc;
+  etc = removeAttrs etc [ "cni/net.d/10-flannel.conflist" ] // parts.etc;
   activation = builtins.replaceStrings [ pkgs.runtimeShell ] [ "/bin/sh" ] (
     builtins.concatStringsSep "\n" (scripts ++ [ parts.activation ])
   );
