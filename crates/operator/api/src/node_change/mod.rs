@@ -155,6 +155,13 @@ pub struct Durations {
     pub verify: Option<i64>,
 }
 
+impl Durations {
+    /// Reads the durations that are stored on a configuration.
+    pub fn of(configuration: &crate::NixosConfiguration) -> Self {
+        NodeChange::without_previous(configuration).durations
+    }
+}
+
 impl NodeChange {
     /// The phase of the change. It is not stored, because it also depends on two observations: the Node's `drain` for
     /// this change, and whether the status of the object says that the host `has_acted`.

@@ -5,6 +5,7 @@ mod boundaries;
 mod imports;
 mod layers;
 mod links;
+mod rust_api;
 
 use std::collections::BTreeSet;
 
