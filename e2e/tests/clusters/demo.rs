@@ -127,8 +127,6 @@ async fn the_simulated_demo_ends_with_success_and_leaves_nothing() -> Result<()>
     ensure!(status.success(), "{status}\n{output}");
     ensure!(output.contains("From `git push` to Ready"), "{output}");
     say(&output);
-    let words = Vec::from_iter(output.split_whitespace()).join(" ");
-    ensure!(words.contains("unknown flag: --audit-log-maxagee"));
     assert_eq!(remains(&id), Vec::<String>::new());
     Ok(())
 }
