@@ -34,7 +34,7 @@ async fn settle(laptop: &Laptop) -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs NICO_E2E_PREVIOUS"]
-async fn its_rollout_finishes_and_its_backup_is_restored() -> Result<()> {
+async fn its_rollout_finishes_and_its_backups_are_restored() -> Result<()> {
     let previous = std::env::var("NICO_E2E_PREVIOUS").context("set NICO_E2E_PREVIOUS")?;
     let laptop = Laptop::for_tutorial(&HOSTS)?;
     let old = |script: &str| {
@@ -68,15 +68,27 @@ async fn its_rollout_finishes_and_its_backup_is_restored() -> Result<()> {
         Ok((activations(&laptop)? != once).then_some(()))
     })
     .await?;
+    old("nico server backup previous.jsonl")?;
     drop(server);
     ensure!(activations(&laptop)?[0] == once[0], "the rollout has ended");
 
-    let _server = laptop.serve().await?;
+    let (server, _) = laptop.serve().await?;
     settle(&laptop).await?;
     let twice = activations(&laptop)?;
     ensure!(
         twice == Vec::from_iter(once.iter().map(|it| it * 2)),
         "{once:?} became {twice:?}"
+    );
+
+    // That backup knows nothing of the end of the rollout.
+    server.stop().await?;
+    laptop.nico("server restore previous.jsonl --force")?;
+    let _server = laptop.serve().await?;
+    laptop.nico("server resume")?;
+    settle(&laptop).await?;
+    ensure!(
+        activations(&laptop)? == twice,
+        "the restored server has activated a system"
     );
 
     let backup = backup.trim_end_matches(".tar.age");
