@@ -10,6 +10,7 @@ fn header_has(table: &str, columns: &[&str]) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_cluster_becomes_ready_shows_itself_in_kubectl_and_leaves_nothing() -> Result<()> {
     if skipped() {
         return Ok(());

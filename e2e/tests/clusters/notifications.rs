@@ -12,6 +12,7 @@ const GITEA: &str = "127.0.0.1:3000";
 const TOPIC: &str = "unguessable";
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_push_reports_back_although_one_provider_hangs_and_another_is_down() -> Result<()> {
     if skipped_without(&[("ntfy", "ntfy"), ("gitea", "gitea"), ("curl", "curl")]) {
         return Ok(());

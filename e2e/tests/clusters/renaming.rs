@@ -61,6 +61,7 @@ async fn has_nodes(lab: &Lab, names: [&str; 2]) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_renamed_worker_leaves_under_its_old_name_before_it_joins_under_the_new_one() -> Result<()>
 {
     if skipped() {

@@ -139,6 +139,7 @@ async fn a_rollback_returns_to_the_system_of_a_manual_switch_that_was_waited_for
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn an_activation_that_hangs_is_stopped_and_a_read_only_boot_partition_is_explained()
 -> Result<()> {
     if skipped() {

@@ -142,6 +142,7 @@ async fn a_crash_loop_that_is_seen_at_some_moments_undoes_nothing() -> Result<()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_unit_that_crashed_counts_as_up_only_once_it_is_active() -> Result<()> {
     if skipped() {
         return Ok(());

@@ -248,6 +248,7 @@ head -c 1M /dev/zero >/var/disk; : >/dev/sdb; mount --bind /var/disk /dev/sdb; l
 ln -s ../../sdb /dev/disk/by-id/lvm-pv-uuid-1";
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn an_installer_blinks_gets_a_name_and_a_new_host_key_and_its_stick_is_not_chosen()
 -> Result<()> {
     if skipped_without(browser::PROGRAMS) {

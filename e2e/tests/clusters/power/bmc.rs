@@ -140,7 +140,7 @@ impl Bmc {
     }
 
     /// Gives the host the power that the BMC has set.
-    pub fn apply(&mut self, cluster: &mut Cluster<'_>, name: &str) -> Result<()> {
+    fn apply(&mut self, cluster: &mut Cluster<'_>, name: &str) -> Result<()> {
         let host = cluster.host(name)?;
         match (self.state()?.0, self.has_power) {
             (false, true) => {

@@ -106,6 +106,7 @@ async fn ipmi_brings_back_a_drained_node_and_a_stopped_cluster() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn redfish_cycles_a_host_without_ssh_and_notices_another_certificate() -> Result<()> {
     run(Kind::SingleK3s, &[], async |cluster| {
         cluster.add_machines(&[("w-01", 21)]).await?;

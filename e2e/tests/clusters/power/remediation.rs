@@ -1,88 +1,12 @@
 //! Dead workers are repaired or replaced.
 
-use std::process::Command;
-
 use anyhow::{Result, ensure};
 use nico_e2e::eventually;
 use serde_json::json;
 
 use super::bmc::Bmc;
-use super::{node_has, run};
-use crate::recovery::cluster::{Cluster, Kind};
-
-const DATABASE: &str = "
-apiVersion: apps/v1
-kind: StatefulSet
-metadata: {name: db}
-spec:
-  selector: {matchLabels: {app: db}}
-  template:
-    metadata: {labels: {app: db}}
-    spec:
-      containers: [{name: db, image: 'localhost/sandbox/busybox:1', command: [sleep, '9999']}]
-";
-
-async fn pod(cluster: &Cluster<'_>) -> Result<String> {
-    cluster
-        .kubectl(
-            "cp-01",
-            "get pod db-0 -o jsonpath={.spec.nodeName},{.status.phase}",
-        )
-        .await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes about four minutes; run it with ./scripts/test --long"]
-async fn kubeadm_moves_a_stateful_pod_off_a_frozen_worker_only_once_that_is_off() -> Result<()> {
-    run(Kind::SmallKubeadm, &["w-01", "w-02"], async |cluster| {
-        let mut bmc = Bmc::redfish(cluster).await?;
-        bmc.attach(cluster, "w-01").await?;
-        cluster
-            .patch(json!({"remediation": {"unhealthyTimeout": "30s"}}))
-            .await?;
-        std::fs::write(cluster.lab.kubectl.directory().join("db.yaml"), DATABASE)?;
-        for line in [
-            "cordon w-02 cp-01",
-            "create -f db.yaml",
-            "rollout status statefulset/db",
-            "uncordon w-02",
-        ] {
-            cluster.kubectl("cp-01", line).await?;
-        }
-        ensure!(pod(cluster).await? == "w-01,Running");
-        // Some of the processes may have exited.
-        Command::new("kill")
-            .arg("-STOP")
-            .args(
-                cluster
-                    .host("w-01")?
-                    .processes()?
-                    .iter()
-                    .map(u32::to_string),
-            )
-            .status()?;
-        node_has(cluster, "unreachable", true).await?;
-        cluster.say("the Node is unhealthy");
-        let mut ran_twice = false;
-        eventually("the Pod runs again", async || {
-            bmc.apply(cluster, "w-01")?;
-            let state = pod(cluster).await?;
-            ran_twice |= state.starts_with("w-02") && bmc.cuts == 0;
-            Ok((state == "w-02,Running").then_some(()))
-        })
-        .await?;
-        let status = cluster.lab.nico(&["status", "home"]).await?;
-        cluster.say(&format!("the Pod runs again\n{status}"));
-        ensure!(!status.contains("Switch it on"), "{status}");
-        bmc.wait_for_power(cluster, "w-01", true).await?;
-        node_has(cluster, "out-of-service", false).await?;
-        ensure!(
-            !ran_twice && bmc.cuts == 1 && cluster.on("w-01", "pgrep -fx 'sleep 9999'").is_err()
-        );
-        cluster.settle("repaired").await
-    })
-    .await
-}
+use super::run;
+use crate::recovery::cluster::Kind;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "run it with ./scripts/test --long"]

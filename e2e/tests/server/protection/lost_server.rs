@@ -39,6 +39,7 @@ async fn the_earlier_server_changes_nothing(home: &Home) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_new_server_takes_over_with_only_git_and_ssh() -> Result<()> {
     if skipped_without(PROGRAMS) {
         return Ok(());
