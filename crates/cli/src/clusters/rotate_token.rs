@@ -7,6 +7,9 @@ use std::path::PathBuf;
 
 use anyhow::{Context, bail};
 use clap::Args;
+use futures::future::join_all;
+use nico_enrolment::Fleet;
+use nico_machines::replace_join_token;
 
 use super::announce;
 use crate::connection::{Connection, cluster_name};
@@ -46,10 +49,16 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     }
     let consequences = [
         match rotation.is_resumed() {
-            true => format!("Cluster {name} at {} already has a new join token, which is not in its Secret.", management.url),
-            false => format!("Cluster {name} at {} gets a new join token.", management.url),
+            true => format!(
+                "Cluster {name} at {} already has a new join token, which is not in its Secret.",
+                management.url
+            ),
+            false => format!(
+                "Cluster {name} at {} gets a new join token.",
+                management.url
+            ),
         },
-        "Kubernetes is then restarted on each node. Do not restart a control plane node until that has finished.".to_owned(),
+        "Kubernetes is then restarted on each node.".to_owned(),
     ];
     announce(&consequences, "Rotate the token?", arguments.yes)?;
     // The file is created first, so that a wrong path does not leave a rotation half done.
@@ -63,6 +72,11 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     };
     let file = arguments.token_file.as_ref().map(create).transpose()?;
     let token = fleet.rotate_token(&rotation).await?;
+    let mut outdated = cluster
+        .status
+        .clone()
+        .unwrap_or_default()
+        .selected_control_plane_machines;
     let next = match file {
         Some(mut file) => {
             file.write_all(token.as_bytes())
@@ -74,6 +88,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
                 .store_token(rotation, &token)
                 .await
                 .context("cannot store the token; run the command again")?;
+            outdated = deliver(&fleet, outdated, &token).await;
             format!("Follow its rollout with `nico status {name} --watch`.")
         }
     };
@@ -84,5 +99,27 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
             "rotated the join token".to_owned(),
         )
         .await;
-    Ok(Screen::new().say(&format!("Rotated the join token. {next}"))?)
+    let mut text = format!("Rotated the join token. {next}");
+    if !outdated.is_empty() {
+        text += &format!(
+            " Until it is rolled out, Kubernetes cannot restart on {}.",
+            outdated.join(", ")
+        );
+    }
+    Ok(Screen::new().say(&text)?)
+}
+
+/// A server cannot start with the old token, so a power cut during the rollout would cost the quorum. Returns the servers
+/// that get the token only from the rollout.
+///
+/// The Secret must have the token, or the operator would repair the hosts' files.
+async fn deliver(fleet: &Fleet, servers: Vec<String>, token: &str) -> Vec<String> {
+    let results = join_all(servers.into_iter().map(async |name| {
+        let is_delivered = match fleet.session(&name).await {
+            Ok(session) => matches!(replace_join_token(&session, token).await, Ok(true)),
+            Err(_) => false,
+        };
+        (!is_delivered).then_some(name)
+    }));
+    results.await.into_iter().flatten().collect()
 }

@@ -27,6 +27,8 @@ mod settings;
 mod tree;
 
 pub use metrics::{Metrics, descriptions as metric_descriptions};
+pub use nix::host::HostError;
+pub use nix::host::cluster::replace_join_token;
 pub use nix::{check_tools, check_version as check_nix_version};
 pub use settings::Settings;
 

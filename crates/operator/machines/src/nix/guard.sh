@@ -55,7 +55,6 @@ boot_roots=/nix/var/nix/gcroots/nio-boot-default
 lock=/run/nio/activation
 record=/var/lib/nio/activation/record
 failures=/var/lib/nio/failures
-shown_files=/var/lib/nio/files
 
 busy=75 refused=74 not_started=71
 others_seconds=300

@@ -6,6 +6,8 @@
 #
 # Read before the guard, whose variables and functions it uses.
 
+shown_files=/var/lib/nio/files
+
 # Lists the services that were running when the token was replaced. The file outlives an activation
 # that fails before their restart, and is gone after a reboot.
 noted_readers=/run/nio/token-readers
@@ -41,6 +43,19 @@ outdate() {
   for unit; do invocation_of "$unit.service"; done >>"$noted_readers" && echo "$change" >"$noted_readers.change"
 }
 
+# Replaces the token among the shown files with the standard input. Its readers keep running until the next switch.
+replace_token() {
+  old_token=$shown_files/join-token
+  [ -e "$old_token" ] || return 0
+  cp -p "$old_token" "$old_token.$$" && cat >"$old_token.$$" || return
+  if cmp -s "$old_token" "$old_token.$$"; then
+    rm "$old_token.$$"
+  else
+    mkdir -p "${noted_readers%/*}" && token_readers >>"$noted_readers" && sync "$old_token.$$" &&
+      mv "$old_token.$$" "$old_token" && sync "$shown_files/"
+  fi
+}
+
 # usage: keep_token SYSTEM SET
 # Gives the running system the token of the new one, so that no rollback returns a token that the cluster has replaced.
 keep_token() {
@@ -50,11 +65,11 @@ keep_token() {
   old_token=$(token_in_store "$running")
   if [ -n "$old_token" ]; then
     cmp -s "$old_token" "$new_token" || mount --bind "$new_token" "$old_token"
-  elif old_token=$shown_files/join-token && [ -e "$old_token" ] && ! cmp -s "$old_token" "$new_token"; then
-    mkdir -p "${noted_readers%/*}" && token_readers >>"$noted_readers" &&
-      cp -p "$old_token" "$old_token.new" && cat "$new_token" >"$old_token.new" && sync "$old_token.new" &&
-      mv "$old_token.new" "$old_token"
-  fi
+  else
+    replace_token <"$new_token"
+  fi || return
+  # A server that has started with the old token has written it here, and exits while the file is newer than its datastore.
+  touch -c -t 200001010000 /var/lib/rancher/k3s/server/cred/passwd /var/lib/rancher/rke2/server/cred/passwd
 }
 
 # Removes the mounts of `keep_token` and of a restore, unless the running system needs them. Nix can neither verify nor delete such a path.

@@ -6,7 +6,7 @@ use nico_distribution::{Distribution, script, settings};
 use nico_process::Redactor;
 use nico_ssh::Session;
 
-use super::{COMMAND_TIMEOUT, HostError, run, run_script};
+use super::{COMMAND_TIMEOUT, HostError, quote, run, run_script};
 
 /// Returns the cluster-wide settings in which a system on the host differs from the running one.
 pub(crate) async fn changed_settings(
@@ -40,4 +40,19 @@ pub(crate) async fn keep_token(
     run(session, task, &arguments, COMMAND_TIMEOUT, &redactor)
         .await
         .map(drop)
+}
+
+/// Gives a host the join token for its next start of Kubernetes. Returns `false` if it does not read the token from its host files.
+///
+/// # Errors
+/// [`HostError`].
+pub async fn replace_join_token(session: &Session, token: &str) -> Result<bool, HostError> {
+    let (task, redactor) = ("replace the join token", Redactor::default());
+    let script = format!(
+        "{}\n{{ printf %s {} | replace_token && token_readers; }}",
+        include_str!("../token.sh"),
+        quote(token)
+    );
+    let readers = run_script(session, task, &script, &[], COMMAND_TIMEOUT, &redactor).await?;
+    Ok(!readers.is_empty())
 }
