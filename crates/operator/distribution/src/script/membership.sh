@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2046,SC2086,SC2154
-# Removes members from etcd. Follows host.sh, hooks.sh and etcd.sh.
+# Removes members from etcd, and finds out whether it can spare one. Follows host.sh, hooks.sh and etcd.sh.
 #
 # Protobuf messages and member IDs are lists of decimal bytes here, split into words on purpose.
 # An ID stays a varint, because shell arithmetic has no unsigned 64-bit numbers.
@@ -47,18 +47,18 @@ read_status() {
   is_learner=$(field 10 $(response status))
 }
 
-# Sets $own_url, $other_urls and $other_voters. $own_url is empty if this host is not listed.
+# Sets $own_url, $other_urls, $voter_urls and $other_voters. $own_url is empty if this host is not listed.
 read_members() {
   call_etcd members 3 Cluster/MemberList || return
   field 2 $(response members) >"$work/members"
-  own_url='' other_urls='' other_voters=0
+  own_url='' other_urls='' voter_urls='' other_voters=0
   while read -r member; do
     url=$(write_bytes $(field 3 $member | sed 1q))
     if [ "$(field 1 $member)" = "$own_id" ]; then
       own_url=$url
     else
       other_urls="$other_urls $url"
-      [ -n "$(field 5 $member)" ] || other_voters=$((other_voters + 1))
+      [ -n "$(field 5 $member)" ] || voter_urls="$voter_urls $url" other_voters=$((other_voters + 1))
     fi
   done <"$work/members"
 }
@@ -66,6 +66,16 @@ read_members() {
 # The gRPC status 5 means that the member is not in the list.
 call_remove() {
   call_etcd remove 8 Cluster/MemberRemove 8 $1 || [ "$code" = 5 ]
+}
+
+# usage: ask_peers URL...
+# Prints the list of members in one line for each peer that answers. The peer port serves it with HTTP/1.1 only.
+ask_peers() {
+  for url; do
+    request "peer-${url##*/}" 2 --fail --http1.1 --cacert "$peer_ca" --cert "$peer_certificate" \
+      --key "$peer_key" "$url/members" && cat "$work/peer-${url##*/}.body" &
+  done
+  wait
 }
 
 # Whether this host's member, which does not answer, is known to be removed. A removed member
@@ -78,14 +88,7 @@ was_removed() {
   [ ! -s "$etcd_data/$saved_peers" ] ||
     { read -r own_url && read -r other_urls; } <"$etcd_data/$saved_peers"
   [ -n "$own_url" ] || return 1
-  : >"$work/lists"
-  # The peer port serves this list with HTTP/1.1 only.
-  for url in $other_urls; do
-    request "peer-${url##*/}" 2 --fail --http1.1 --cacert "$peer_ca" --cert "$peer_certificate" \
-      --key "$peer_key" "$url/members" && cat "$work/peer-${url##*/}.body" >>"$work/lists" &
-  done
-  wait
-  grep -q '"peerURLs"' "$work/lists" && ! grep -qF "\"${own_url%%,*}\"" "$work/lists"
+  lists=$(ask_peers $other_urls | grep '"peerURLs"') && ! printf %s "$lists" | grep -qF "\"${own_url%%,*}\""
 }
 
 try_to_leave() {
@@ -148,4 +151,12 @@ leave_etcd() {
   delegate leave-etcd 45
   prepare 'cannot leave etcd'
   [ "$etcd_state" = no-data ] || retry 30 'cannot leave etcd' try_to_leave
+}
+
+holds_quorum() {
+  prepare 'cannot check the quorum'
+  [ "$etcd_state" = has-data ] && read_status && read_members || return
+  leader=$(field 4 $(response status))
+  [ -n "$leader" ] && [ "$other_voters" -ge 2 ] &&
+    [ "$(ask_peers $voter_urls | grep -c '"peerURLs"')" -eq $(((other_voters + 1) / 2)) ]
 }

@@ -105,6 +105,12 @@ pub fn leave_etcd() -> String {
     assemble(&[HOOKS, ETCD, MEMBERSHIP], "leave_etcd")
 }
 
+/// Succeeds if etcd has a quorum only with the host's member, because another one is down. Fails with fewer than three voters, of
+/// which none can ever be spared, and in any doubt.
+pub fn holds_quorum() -> String {
+    assemble(&[HOOKS, ETCD, MEMBERSHIP], "holds_quorum")
+}
+
 /// Prints the location of the administrator's kubeconfig on one line, and then the document. A line
 /// `#nico-file BASE64 PATH` follows for each certificate or key to which the document refers.
 ///

@@ -4,7 +4,7 @@ use std::fs;
 
 use nico_distribution::Distribution::{K0s, K3s, Kubeadm, Rke2};
 use nico_distribution::LocalEtcd;
-use nico_distribution::script::{defragment_etcd, leave_etcd, remove_etcd_member};
+use nico_distribution::script::{defragment_etcd, holds_quorum, leave_etcd, remove_etcd_member};
 use nico_etcd::{EtcdStatus, Health, MemberId};
 
 use crate::cluster::{Cluster, eventually};
@@ -67,6 +67,34 @@ fn members_alarms_and_a_lost_quorum_are_reported() {
     survivor
         .host
         .fails(&leave_etcd(), "cannot leave etcd: etcdserver: no leader");
+}
+
+#[test]
+fn a_member_holds_the_quorum_only_while_one_of_three_is_down() {
+    if !has(&["curl", "etcd"]) {
+        return;
+    }
+    let holders = |cluster: &Cluster| {
+        let hosts = cluster.members.iter().map(|it| &it.host);
+        hosts
+            .filter(|it| it.run_for(20, &holds_quorum()).status.success())
+            .count()
+    };
+    let mut cluster = Cluster::start(&[K3s, Kubeadm, K0s]);
+    for member in &cluster.members {
+        member.report_of(3);
+    }
+    assert_eq!(holders(&cluster), 0);
+    cluster.members[0].stop();
+    eventually("both others hold it", || {
+        (holders(&cluster) == 2).then_some(())
+    });
+    cluster.members[1].stop();
+    assert_eq!(holders(&cluster), 0);
+
+    let single = Cluster::start(&[K3s]);
+    single.members[0].report_of(1);
+    assert_eq!(holders(&single), 0);
 }
 
 #[test]

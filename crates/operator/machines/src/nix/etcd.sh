@@ -3,6 +3,7 @@
 # Read before the guard, whose variables and functions it uses. The operator also sets:
 #   etcd_layouts  one line for each distribution: etcd's data directory, then its units
 #   leave_etcd    a script that removes the host's own member, and succeeds if it is none
+#   holds_quorum  a script that succeeds if etcd needs that member until another one is back
 # shellcheck shell=sh disable=SC2034,SC2154
 
 # The operator waits a minute for a host to come back after an unconfirmed change.
@@ -54,6 +55,10 @@ leave_etcd() {
   } >"$lock/said.new"
   mv "$lock/said.new" "$lock/said"
   return 1
+}
+
+holds_quorum() {
+  printf '%s\n' "$holds_quorum" | timeout -k 5 20 sh -s >/dev/null 2>&1
 }
 
 # Whether the host cannot go back. Sets `stays` to `etcd` if its etcd member is the reason.

@@ -483,9 +483,10 @@ fn script() -> String {
         .concat()
         .join("|");
     let guard = format!(
-        "versioned_packages='{packages}|etcd|etcdserver'\netcd_layouts={}\nleave_etcd={}\n{GUARD}",
+        "versioned_packages='{packages}|etcd|etcdserver'\netcd_layouts={}\nleave_etcd={}\nholds_quorum={}\n{GUARD}",
         quote(&layouts.join("\n")),
-        quote(&nico_distribution::script::leave_etcd())
+        quote(&nico_distribution::script::leave_etcd()),
+        quote(&nico_distribution::script::holds_quorum())
     );
     let code = guard
         .lines()

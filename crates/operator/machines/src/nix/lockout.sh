@@ -94,12 +94,19 @@ is_login_awaited() {
 await_login() {
   end=$(($(seconds_since_boot) + $2))
   while is_login_awaited "$1" && [ "$(seconds_since_boot)" -lt "$end" ]; do sleep 1; done
-  is_login_awaited "$1" && acquire || return 0
-  trap 'end_lockout; release' EXIT
-  load && [ "$attempt/$state" = "$1/rolled-back" ] || return 0
-  # The boot has to end in the old system, and nobody must have changed the host meanwhile.
-  [ -z "$unrestored$(attended_boot)" ] && [ "$before_profile" = "$before" ] && is_back || return 0
-  leftovers=$(network_changes "$lockout/network") && [ -n "$leftovers" ] && is_login_awaited "$1" || return 0
+  while :; do
+    is_login_awaited "$1" && acquire || return 0
+    trap 'end_lockout; release' EXIT
+    load && [ "$attempt/$state" = "$1/rolled-back" ] || return 0
+    # The boot has to end in the old system, and nobody must have changed the host meanwhile.
+    [ -z "$unrestored$(attended_boot)" ] && [ "$before_profile" = "$before" ] && is_back || return 0
+    leftovers=$(network_changes "$lockout/network") && [ -n "$leftovers" ] || return 0
+    holds_quorum || break
+    trap - EXIT
+    release
+    sleep 10
+  done
+  is_login_awaited "$1" || return 0
   sed -n 's/^said=//p' "$record" >"$lock/said"
   save rolled-back
   reboot_now

@@ -65,7 +65,11 @@ timeout)
   shift
   PATH=$outer exec "$@"
   ;;
-sh) PATH=$outer exec "$INTERPRETER" "$@" ;;
+sh)
+  # The only script on standard input asks whether the host holds etcd's quorum.
+  [ "$1" != -s ] || exec test "$(cut -d ' ' -f 1 /proc/uptime)" -lt "${PEER_RETURNS-0}"
+  PATH=$outer exec "$INTERPRETER" "$@"
+  ;;
 'systemctl reboot' | reboot) : >/test/reset ;;
 'systemctl show') [ "$2" != --property=UserspaceTimestampMonotonic ] || echo 0 ;;
 grub-editenv) if [ "$2" = set ]; then echo "$3"; fi >"$1" ;;

@@ -151,5 +151,9 @@ for state in /states/*; do
     done
   done
 done
+
+PEER_RETURNS=10100 play locked-out 'guard await_login a 20'
+[ "$(</uptime)" = '10100 0' ] || problem "a host that holds the quorum is not reset when its peer returns, but at $(</uptime)"
+
 echo "$runs runs, $problems problems"
 [ "$problems" = 0 ]
