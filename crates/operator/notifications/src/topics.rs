@@ -241,6 +241,12 @@ impl Topics {
             0,
         );
         if state == CommitState::Failure {
+            // A stop or a restore hides the notice about the failure.
+            if let Some(failure) = &entry.failure {
+                notice.what += &format!(" on {}", failure.machine);
+                notice.cause.clone_from(&failure.message);
+                notice.machines = vec![failure.machine.clone()];
+            }
             let cause = report
                 .explanation
                 .problems()
@@ -494,6 +500,15 @@ mod tests {
             };
             assert_eq!(Vec::from_iter(topics.iter().map(describe)), expected);
         }
+    }
+
+    #[test]
+    fn a_failure_without_a_notice_has_its_cause_from_the_history() {
+        let failure = json!({"machine": "w", "step": "Apply", "message": "not confirmed"});
+        let topics =
+            topics(json!({"history": [{"commit": "c", "result": "Failed", "failure": failure}]}));
+        let Message { what, cause, .. } = &topics[0].message;
+        assert_eq!([what, cause], ["commit c has failed on w", "not confirmed"]);
     }
 
     #[test]
