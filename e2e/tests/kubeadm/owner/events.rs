@@ -8,6 +8,11 @@ use rand::{RngExt, SeedableRng};
 const TARGETS: [&str; 6] = ["cp-01", "cp-02", "cp-03", "w-01", "w-02", EVERY_HOST];
 const EVERY_HOST: &str = "";
 const ACCIDENTS: [Accident; 3] = [Accident::Freeze, Accident::Partition, Accident::PowerCut];
+/// What follows a failed rollout, and after how many seconds: a bot pushes before the owner reacts.
+pub const AFTER_FAILURE: [(u64, Event); 2] = [
+    (5, Event::Push(Change::Application)),
+    (75, Event::Push(Change::Revert)),
+];
 
 #[derive(Clone, Copy, Debug)]
 pub enum Event {
@@ -77,14 +82,12 @@ pub fn draw(seed: u64, seconds: u64) -> Vec<(u64, Event)> {
         }
         for event in round(&mut random) {
             events.push((time, event));
+            // The owner notices some mistakes without NICO's help.
             if let Event::Push(Change::BadKubelet | Change::BadApiServer | Change::LockOut) = event
+                && random.random_ratio(1, 3)
             {
-                // A bot pushes before the owner reacts.
-                let noticed = time + random.random_range(150..300);
-                events.extend([
-                    (noticed - 30, Event::Push(Change::Application)),
-                    (noticed, Event::Push(Change::Revert)),
-                ]);
+                let noticed = time + random.random_range(20..150);
+                events.push((noticed, Event::Push(Change::Revert)));
             }
             // Bursts make events overlap, and pauses let a rollout reach the control plane.
             let gap = if random.random() { 5..30 } else { 60..150 };

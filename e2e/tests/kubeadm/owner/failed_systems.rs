@@ -13,6 +13,8 @@ pub struct Activations {
     /// The store path of the last system with a mistake.
     suspect: Option<String>,
     failed: BTreeSet<String>,
+    /// Whether the last system that was activated has a mistake.
+    pub has_mistake: bool,
 }
 
 impl Activations {
@@ -21,6 +23,7 @@ impl Activations {
             log: Tail::new(host.disk().join("var/log/activations")),
             suspect: None,
             failed: BTreeSet::new(),
+            has_mistake: false,
         }
     }
 
@@ -40,9 +43,10 @@ impl Activations {
                 "{}: activates {system:.18} {mistake}",
                 host.name()
             ));
+            self.has_mistake = !mistake.is_empty();
             if self.failed.contains(system) {
                 timeline.violation(&format!("{system} has failed, and is activated again"));
-            } else if !mistake.is_empty() {
+            } else if self.has_mistake {
                 self.suspect = Some(system.to_owned());
             }
         }

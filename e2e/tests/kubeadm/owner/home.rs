@@ -14,16 +14,18 @@ use nico_sandbox::tutorial::Tutorial;
 use serde_json::Value;
 
 use super::alarms::{Alarms, Message};
-use super::events::{Event, Mishap};
+use super::events::{AFTER_FAILURE, Event, Mishap};
 use super::failed_systems::Activations;
 use super::rack::Slot;
-use super::replicas::{self, DATABASE_PORT, Replicas};
+use super::replicas::{self, DATABASE_PORT, ETCD_PORT, Replicas};
 use super::timeline::{Tail, Timeline};
 use super::workstation::Workstation;
 
 const TICK: Duration = Duration::from_millis(500);
 /// The seconds for which a host may still lose a replica after an accident, or after a stop.
 const AFTERMATH: u64 = 45;
+/// The seconds that an etcd member may take to start.
+const MEMBER_START: u64 = 120;
 /// The seconds for which the cluster has to stay Ready.
 const SETTLED: u64 = 20;
 /// The seconds without any progress after which the owner asks for advice. No timeout of the cluster is longer.
@@ -41,11 +43,15 @@ const SERVER: &str = "exec nico server";
 pub struct Home {
     pub timeline: Timeline,
     pub alarms: Alarms,
+    /// The events that are still to come, with their times.
+    pub events: Vec<(u64, Event)>,
     pub mishaps: Vec<Mishap>,
     messages: Tail,
     hosts: BTreeMap<String, (Slot, Activations)>,
     replicas: [Replicas; 2],
     databases: usize,
+    /// The last time at which each etcd member ran, or had a reason not to.
+    members: BTreeMap<String, u64>,
     clusters: Api<KubernetesCluster>,
     status: KubernetesClusterStatus,
     commit: String,
@@ -85,11 +91,13 @@ impl Home {
             commit: workstation.run("create >&2; git rev-parse HEAD")?,
             timeline: Timeline::start(),
             alarms: Alarms::default(),
+            events: vec![],
             mishaps: vec![],
             messages: Tail::new(workstation.path("www/messages")),
             hosts,
             replicas: Replicas::all(),
             databases: 0,
+            members: BTreeMap::new(),
             clusters: Api::default_namespaced(client),
             status: KubernetesClusterStatus::default(),
             progressed: 0,
@@ -127,7 +135,17 @@ impl Home {
         self.timeline.result()
     }
 
-    pub fn play(&mut self, event: Event) -> Result<()> {
+    fn play_due_events(&mut self, has_rollout_failed: bool) -> Result<()> {
+        let now = self.timeline.now();
+        if has_rollout_failed && !self.events.is_empty() {
+            self.events
+                .extend(AFTER_FAILURE.map(|(delay, event)| (now + delay, event)));
+        }
+        let due = Vec::from_iter(self.events.extract_if(.., |it| it.0 <= now));
+        due.into_iter().try_for_each(|it| self.play(it.1))
+    }
+
+    fn play(&mut self, event: Event) -> Result<()> {
         let now = self.timeline.now();
         self.timeline.add(&format!("EVENT {event:?}"));
         match event {
@@ -249,6 +267,7 @@ impl Home {
         while !holds(self) && start.elapsed() < limit {
             self.check_processes()?;
             let blamed = self.read_status().await;
+            self.play_due_events(blamed.is_some())?;
             let mut activating = vec![];
             for (name, (slot, activations)) in &mut self.hosts {
                 let host = self
@@ -334,6 +353,20 @@ impl Home {
         let before = std::mem::replace(&mut self.databases, with(DATABASE_PORT).count());
         if self.databases > before.max(1) {
             self.timeline.violation("the StatefulSet's Pod runs twice");
+        }
+        self.members.extend(with(ETCD_PORT).map(|it| (it, now)));
+        for (name, time) in &mut self.members {
+            let (slot, activations) = &self.hosts[name];
+            if !slot.is_reachable() || activations.has_mistake {
+                *time = now;
+            }
+        }
+        for (name, _) in self
+            .members
+            .extract_if(.., |_, time| *time + MEMBER_START < now)
+        {
+            self.timeline
+                .violation(&format!("the etcd member of {name} does not start"));
         }
         let since = now.saturating_sub(AFTERMATH);
         let is_accident =

@@ -62,11 +62,9 @@ async fn a_cluster_survives_overlapping_changes_and_accidents() -> Result<()> {
 }
 
 async fn live(home: &mut Home, seed: u64, seconds: u64) -> Result<()> {
-    for (second, event) in events::draw(seed, seconds) {
-        home.run_until(Duration::MAX, |it| it.timeline.now() >= second)
-            .await?;
-        home.play(event)?;
-    }
+    home.events = events::draw(seed, seconds);
+    home.run_until(Duration::MAX, |it| it.events.is_empty())
+        .await?;
     home.mishaps.clear();
     home.timeline.add("the events have ended");
 

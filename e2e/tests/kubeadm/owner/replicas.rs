@@ -9,6 +9,7 @@ use std::io::{BufRead, BufReader};
 use nico_sandbox::host::Host;
 
 pub const DATABASE_PORT: u16 = 8080;
+pub const ETCD_PORT: u16 = 2380;
 
 pub struct Replicas {
     pub name: &'static str,
@@ -24,7 +25,7 @@ pub struct Replicas {
 impl Replicas {
     pub fn all() -> [Self; 2] {
         [
-            ("etcd's quorum", 2380, 2, 30),
+            ("etcd's quorum", ETCD_PORT, 2, 30),
             ("the budget of web", 8081, 1, 75),
         ]
         .map(|(name, port, needed, detection)| Self {
