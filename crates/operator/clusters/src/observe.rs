@@ -225,7 +225,19 @@ impl Observer {
             machines,
             unreadable_machines,
         };
-        if !is_deleted {
+        let stop = observed
+            .cluster
+            .stop()
+            .filter(|it| it.stopped_at.is_none() && observed.restore.is_none());
+        if let (Some(stop), Some(hosts), false) = (stop, &self.hosts, is_deleted) {
+            // A stop has a deadline, and each request to a host or a Git server without power costs a timeout.
+            if queries::stop_awaits_backup(&observed, &stop, now) {
+                self.inspections.add_to(&mut observed, hosts.as_ref()).await;
+                if let KubeconfigState::Published(_) = observed.kubeconfig {
+                    observed.workload = self.workload(&observed, kubeconfig.as_ref(), now).await;
+                }
+            }
+        } else if !is_deleted {
             observed.source = self.sources.resolve(&observed.cluster).await;
             observed.evaluation = self.evaluations.poll(&observed);
             if let Some(hosts) = &self.hosts {

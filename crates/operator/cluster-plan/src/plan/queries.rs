@@ -38,6 +38,7 @@ use super::permitted::approval::removals_to_check;
 
 pub use super::desired::adoption::configurations_to_evaluate;
 pub use super::desired::takeover::hosts_to_survey;
+pub use super::steps::stop::stop_awaits_backup;
 pub use comparison::{commits_to_compare, comparison};
 pub use kubeconfig::{
     KubeconfigQuery, first_kubeconfig, kubeconfig_sources, replacement_kubeconfig,

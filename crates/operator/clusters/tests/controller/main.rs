@@ -27,6 +27,7 @@ mod restore;
 mod secrets;
 mod selectors;
 mod sizes;
+mod stops;
 mod versions;
 mod watches;
 mod writes;

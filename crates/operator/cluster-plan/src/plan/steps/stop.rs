@@ -20,6 +20,7 @@ use nico_api::{Machine, MachineOperation, labels};
 use super::rollout::conversion;
 use super::{backups, requests};
 use crate::action::Action;
+use crate::observed::Observed;
 use crate::plan::known::inventory::{Inventory, MachineView};
 use crate::plan::known::listing::list;
 use crate::plan::known::place::role_of;
@@ -79,6 +80,22 @@ pub(crate) fn next(
     }
 }
 
+/// Whether a stop still waits for its backup. From then on, it needs no state from the hosts or the workload cluster.
+pub fn stop_awaits_backup(observed: &Observed, stop: &Stop, now: Timestamp) -> bool {
+    now < time(stop, PREPARATION)
+        && lacks_backup(observed, stop)
+        && backups::last_failure(observed)
+            .is_none_or(|it| it.time().as_second() < stop.requested_at.as_second())
+}
+
+fn lacks_backup(observed: &Observed, stop: &Stop) -> bool {
+    backups::missing(observed, Trigger::Stop, stop.requested_at).is_some()
+}
+
+fn time(stop: &Stop, percent: i32) -> Timestamp {
+    stop.requested_at + stop.deadline.duration_since(stop.requested_at) * percent / 100
+}
+
 type Host<'a> = (&'a MachineName, &'a MachineView<'a>);
 
 struct Shutdowns<'a> {
@@ -96,7 +113,7 @@ impl<'a> Shutdowns<'a> {
         for host in self.hosts() {
             let timer = TIMER + if role(host) == Worker { 0 } else { 5 };
             // A probe may be out of date, so every host is asked.
-            if self.now < self.time(TIMER)
+            if self.now < time(self.stop, TIMER)
                 && !self.request(host, Schedule, timer)
                 && host.1.machine.is_some_and(Machine::responds)
             {
@@ -107,11 +124,9 @@ impl<'a> Shutdowns<'a> {
                 .and_then(|it| it.status.as_ref()?.boot_id.clone());
             hosts.extend(boot.map(|it| (host.0.to_string(), it)));
         }
-        let has_time = self.now < self.time(PREPARATION);
-        let has_failed = backups::last_failure(observed)
-            .is_some_and(|it| it.time().as_second() >= self.stop.requested_at.as_second());
+        let has_time = self.now < time(self.stop, PREPARATION);
         let awaits_backup =
-            has_time && !has_failed && self.lacks_backup() && observed.workload.view().is_some();
+            stop_awaits_backup(observed, self.stop, self.now) && observed.workload.view().is_some();
         self.actions
             .extend(backups::request(observed, Trigger::Stop, self.now).filter(|_| awaits_backup));
         let is_new = hosts != self.stop.hosts;
@@ -131,7 +146,7 @@ impl<'a> Shutdowns<'a> {
 
     fn run_waves(&mut self) -> Option<String> {
         for (step, plane, end) in WAVES {
-            let has_time = self.now < self.time(end);
+            let has_time = self.now < time(self.stop, end);
             let mut hosts = Vec::from_iter(self.hosts().filter(|it| {
                 role(*it) == plane
                     && self.schedule(*it).is_some()
@@ -164,7 +179,7 @@ impl<'a> Shutdowns<'a> {
     /// Records the result, and shuts down NICO's own host.
     fn finish(&mut self) -> String {
         let mut problems = Vec::from_iter(
-            self.lacks_backup()
+            lacks_backup(self.inventory.observed, self.stop)
                 .then(|| "etcd was not backed up".to_owned()),
         );
         for host in self.hosts() {
@@ -201,7 +216,7 @@ impl<'a> Shutdowns<'a> {
         if operation.is_none() && self.now < self.stop.deadline {
             let shutdown = Shutdown {
                 step,
-                deadline: Time(self.time(percent)),
+                deadline: Time(time(self.stop, percent)),
             };
             let request = requests::shutdown(self.inventory.observed, host.0, self.stop, shutdown);
             self.actions.push(Action::RequestShutdown(request.into()));
@@ -235,20 +250,6 @@ impl<'a> Shutdowns<'a> {
     fn is_own(&self, host: Host<'a>) -> bool {
         self.schedule(host)
             .is_some_and(|it| it.status.iter().any(|it| it.own_host))
-    }
-
-    fn lacks_backup(&self) -> bool {
-        backups::missing(
-            self.inventory.observed,
-            Trigger::Stop,
-            self.stop.requested_at,
-        )
-        .is_some()
-    }
-
-    fn time(&self, percent: i32) -> Timestamp {
-        self.stop.requested_at
-            + self.stop.deadline.duration_since(self.stop.requested_at) * percent / 100
     }
 }
 
