@@ -9,6 +9,9 @@
 # The operator waits a minute for a host to come back after an unconfirmed change.
 leave_seconds=50
 
+# The longest time for which an unconfirmed change stays because etcd needs this member. It blocks all other changes of the host.
+peer_seconds=300
+
 # Whether SYSTEM has one of the UNITS that follow.
 has_unit() {
   directory=$1/etc/systemd/system

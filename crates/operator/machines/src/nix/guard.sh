@@ -436,14 +436,18 @@ change() {
     return
   }
   end=$(($(seconds_since_boot) + seconds))
-  turns=0
+  latest=$((end + peer_seconds)) turns=0
   listen confirmation
   notify progress
   # Of a confirmation and the end of the wait, one can take the file away.
   until [ -e "$lock/confirmed" ]; do
-    if [ "$(seconds_since_boot)" -ge "$end" ] && mv "$lock/pending" "$lock/expired" 2>/dev/null; then
-      undo not-confirmed ''
-      return
+    if [ "$(seconds_since_boot)" -ge "$end" ]; then
+      if [ "$end" -lt "$latest" ] && holds_quorum; then
+        end=$(($(seconds_since_boot) + 10))
+      elif mv "$lock/pending" "$lock/expired" 2>/dev/null; then
+        undo not-confirmed ''
+        return
+      fi
     fi
     block
   done

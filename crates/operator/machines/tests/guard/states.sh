@@ -154,6 +154,13 @@ done
 
 PEER_RETURNS=10100 play locked-out 'guard await_login a 20'
 [ "$(</uptime)" = '10100 0' ] || problem "a host that holds the quorum is not reset when its peer returns, but at $(</uptime)"
+for wait in 10200/10200 99999/10320; do
+  restore idle
+  PEER_RETURNS=${wait%/*} change a new
+  read -r now _ </uptime
+  [[ $(</test/report) = *state=rolled-back* && $now -ge ${wait#*/} && $now -lt $((${wait#*/} + 80)) ]] ||
+    problem "with a peer that returns at ${wait%/*}, the rollback ends at $now"
+done
 
 echo "$runs runs, $problems problems"
 [ "$problems" = 0 ]
