@@ -49,6 +49,7 @@ pub(super) fn stop(subject: &Subject<'_>) -> Option<Notice> {
         &subject.stop()?.reason,
         subject.command("start", &subject.report.name),
     );
+    let (ready, total) = subject.report.nodes();
     Some(Notice {
         reason: reason.clone(),
         what: format!("the cluster is {}", reason.to_lowercase()),
@@ -60,6 +61,7 @@ pub(super) fn stop(subject: &Subject<'_>) -> Option<Notice> {
         next_step: match ClusterReason::parse(reason)? {
             ClusterReason::Stopping => "Wait until its hosts are off.".to_owned(),
             ClusterReason::Stopped => format!("Run {start}, or switch its hosts on."),
+            _ if ready == total => "Wait until it is Ready.".to_owned(),
             _ => "Switch on any host that is still off.".to_owned(),
         },
         ..Notice::default()
