@@ -231,6 +231,7 @@ impl<'a> Run<'a> {
         }
         self.lock = Some(self.lock_host().await?);
         if self.attempt.is_restricted() {
+            self.end_lockout_or_fail().await?;
             let session = self.connect().await?;
             let host = self
                 .compare_token(&session, self.inspect(&session).await?)
@@ -256,6 +257,7 @@ impl<'a> Run<'a> {
         let has_files = !self.attempt.desired.files.host.is_empty();
         if installation != Installation::Start || has_files {
             self.enter(Step::Copy).await?;
+            self.end_lockout_or_fail().await?;
             if let Some(copied) = self.copy(&built, &workspace).await? {
                 if self.attempt.desired.request.purpose == Purpose::Remove {
                     let (machine, session) = (&self.attempt.machine, &copied.session);

@@ -58,6 +58,21 @@ impl Run<'_> {
             .set_lockout(Some(*lockout).filter(|it| is_rollback && it.rollback.is_some()));
     }
 
+    /// Ends the lock-out of a host that has returned only after this attempt began. Without its report, the commit would be retried.
+    pub(super) async fn end_lockout_or_fail(&mut self) -> Result<(), StepError> {
+        if self
+            .progress
+            .status()
+            .lockout
+            .iter()
+            .any(|it| it.rollback.is_none())
+        {
+            self.keep(self.connect().await?);
+            self.end_lockout().await;
+        }
+        Ok(())
+    }
+
     pub(super) async fn inspect(&self, session: &Session) -> Result<HostState, StepError> {
         Ok(self.end_wait_for_login(host::inspect(session).await?).await)
     }
