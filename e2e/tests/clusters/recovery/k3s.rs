@@ -59,10 +59,17 @@ pub async fn undo_a_rotation(cluster: &mut Cluster<'_>) -> Result<()> {
         "cp-01",
         &format!("mkdir -p {directory}; echo '{unit}' >{directory}/break.conf"),
     )?;
-    cluster.nico(&["rotate-token", "home", "--yes"]).await?;
-    cluster.wait_for_phase(Phase::Failed).await?;
+    let said = cluster.nico(&["rotate-token", "home", "--yes"]).await?;
     let new = token(cluster)?;
-    ensure!(new != old, "the rollback has returned the old token");
+    ensure!(
+        new != old && !said.contains("cannot restart"),
+        "the server would not survive a power cut: {said}"
+    );
+    cluster.wait_for_phase(Phase::Failed).await?;
+    ensure!(
+        token(cluster)? == new,
+        "the rollback has returned the old token"
+    );
     cluster.expect("old-token-later", "nothing").await?;
     cluster.on(
         "cp-01",
@@ -94,6 +101,42 @@ pub async fn undo_a_rotation(cluster: &mut Cluster<'_>) -> Result<()> {
             .contains("rotate-token")
     );
     Ok(())
+}
+
+/// The new token is not yet in the Secret when a server restarts.
+pub async fn restart_with_the_old_token(cluster: &mut Cluster<'_>) -> Result<()> {
+    let directory = tempfile::tempdir()?;
+    let file = directory.path().join("token");
+    let option = format!("--token-file={}", file.display());
+    let said = cluster
+        .nico(&["rotate-token", "home", "--yes", &option])
+        .await?;
+    ensure!(said.contains("cannot restart"), "{said}");
+    // The simulation learns of a rotation by polling.
+    let has_learned = "cd /var/lib/rancher/k3s/server; [ ! -e db/bootstrap-key ] || [ db/bootstrap-key -nt cred/passwd ]";
+    cluster
+        .wait_for("the rotation", async |_| cluster.on("cp-02", has_learned))
+        .await?;
+    cluster.on("cp-02", "systemctl restart --no-block k3s")?;
+    cluster
+        .wait_for("k3s refuses to start", async |_| {
+            cluster.on(
+                "cp-02",
+                "journalctl --unit k3s | grep 'newer than datastore'",
+            )
+        })
+        .await?;
+    let patch = json!({"stringData": {"token": std::fs::read_to_string(file)?}}).to_string();
+    cluster
+        .lab
+        .kubectl(&["patch", "secret", "home-join-token", "--patch", &patch])
+        .await?;
+    cluster
+        .wait_for("k3s starts", async |_| {
+            cluster.write("cp-02", "new-token").await
+        })
+        .await?;
+    cluster.settle("the server is back").await
 }
 
 /// A token in the Nix store is replaced by a mount, until the next system has the right one.

@@ -167,6 +167,17 @@ async fn k3s_leaves_no_mount_in_the_store_after_a_rotation_and_a_restore() -> Re
     Cluster::run(Kind::SingleK3s, &[], k3s::undo_a_rotation_in_the_store).await
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn k3s_returns_after_a_start_with_a_replaced_token() -> Result<()> {
+    Cluster::run(
+        Kind::Three(Distribution::K3s),
+        &[],
+        k3s::restart_with_the_old_token,
+    )
+    .await
+}
+
 async fn recover_and_restore(distribution: Distribution) -> Result<()> {
     Cluster::run(Kind::Three(distribution), &["w-01"], async |cluster| {
         steps::recover(cluster).await?;
