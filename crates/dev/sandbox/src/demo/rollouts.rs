@@ -23,7 +23,8 @@ use crate::stack::Stack;
 /// How long a rollout may take; several times the usual.
 const TIMEOUT: Duration = Duration::from_secs(420);
 
-const IMPATIENCE: &str = "nodeReadyTimeout: 20s";
+/// The old API server may take 30 s to end, and only then can the new one refuse its flag.
+const IMPATIENCE: &str = "nodeReadyTimeout: 45s";
 const MAX_PODS: &str = "--max-pods=64";
 const MISTYPED_FLAG: &str = "--audit-log-maxagee=30";
 
