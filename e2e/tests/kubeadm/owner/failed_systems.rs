@@ -2,10 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::ops::Range;
 
 use nico_sandbox::host::Host;
 
 use super::timeline::{Tail, Timeline};
+
+/// The seconds in which an activation stops the services of the previous system.
+const SWITCH: u64 = 10;
 
 /// The activations of one host.
 pub struct Activations {
@@ -15,6 +19,8 @@ pub struct Activations {
     failed: BTreeSet<String>,
     /// Whether the last system that was activated has a mistake.
     pub has_mistake: bool,
+    /// The seconds in which a mistyped flag crashes k3s. They begin only after the activation has stopped the working k3s.
+    pub crash_loop: Range<u64>,
 }
 
 impl Activations {
@@ -24,6 +30,7 @@ impl Activations {
             suspect: None,
             failed: BTreeSet::new(),
             has_mistake: false,
+            crash_loop: 0..0,
         }
     }
 
@@ -36,9 +43,14 @@ impl Activations {
                 continue;
             };
             has_begun = true;
-            let mistake =
-                fs::read_to_string(format!("{}{system}/etc/mistake", host.disk().display()))
-                    .unwrap_or_default();
+            let read =
+                |file| fs::read_to_string(format!("{}{system}/etc/{file}", host.disk().display()));
+            let (mistake, switched) =
+                (read("mistake").unwrap_or_default(), timeline.now() + SWITCH);
+            match read("crashes") {
+                Ok(_) => self.crash_loop = switched..u64::MAX,
+                Err(_) => self.crash_loop.end = self.crash_loop.end.min(switched),
+            }
             timeline.add(&format!(
                 "{}: activates {system:.18} {mistake}",
                 host.name()

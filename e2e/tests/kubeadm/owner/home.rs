@@ -45,7 +45,7 @@ pub struct Home {
     pub alarms: Alarms,
     /// The events that are still to come, with their times.
     pub events: Vec<(u64, Event)>,
-    pub mishaps: Vec<Mishap>,
+    mishaps: Vec<Mishap>,
     messages: Tail,
     hosts: BTreeMap<String, (Slot, Activations)>,
     replicas: [Replicas; 2],
@@ -133,6 +133,15 @@ impl Home {
         self.run_until(Duration::from_mins(3), Self::serves).await?;
         ensure!(self.serves(), "the workloads do not start");
         self.timeline.result()
+    }
+
+    /// Drops the events that still wait for their moment.
+    pub fn end_events(&mut self) {
+        self.timeline.add("the events have ended");
+        self.mishaps.clear();
+        if !is_true(&self.status.conditions, "Ready") {
+            self.commands.remove("rotate");
+        }
     }
 
     fn play_due_events(&mut self, has_rollout_failed: bool) -> Result<()> {
@@ -375,7 +384,10 @@ impl Home {
             let serving = with(replicas.port)
                 .filter(|it| self.hosts[it].0.is_reachable())
                 .collect();
-            if let Some(host) = replicas.update(serving, now, is_accident) {
+            // The member in a crashing k3s listens for moments, but has been lost since its activation.
+            if let Some(host) = replicas.update(serving, now, is_accident)
+                && !(replicas.port == ETCD_PORT && self.hosts[&host].1.crash_loop.contains(&now))
+            {
                 self.timeline
                     .violation(&format!("stopping {host} has broken {}", replicas.name));
             }

@@ -65,8 +65,7 @@ async fn live(home: &mut Home, seed: u64, seconds: u64) -> Result<()> {
     home.events = events::draw(seed, seconds);
     home.run_until(Duration::MAX, |it| it.events.is_empty())
         .await?;
-    home.mishaps.clear();
-    home.timeline.add("the events have ended");
+    home.end_events();
 
     for advice in 0.. {
         home.run_until(RECOVERY, |it| it.is_settled() || it.has_stalled())

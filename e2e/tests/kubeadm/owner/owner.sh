@@ -63,6 +63,7 @@ push() {
         ;;
     esac
     [[ $1 != Bad* && $1 != LockOut ]] || option 'bad marker' "environment.etc.mistake.text = \"$1 $2\";"
+    [[ $1/$DISTRIBUTION != Bad*/k3s ]] || option 'bad crash' 'environment.etc.crashes.text = "k3s";'
     git add --all
     git commit --quiet --allow-empty --message "$1"
     git push --quiet
