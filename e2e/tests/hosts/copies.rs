@@ -23,6 +23,7 @@ async fn deploy(one: &OneHost, script: &str) -> Result<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn paths_arrive_compressed_or_else_through_nix_copy() -> Result<()> {
     if skipped() {
         return Ok(());

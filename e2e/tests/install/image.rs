@@ -54,6 +54,7 @@ fn install(lab: &Lab, helm: &Helm) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn the_operator_of_the_image_makes_a_cluster_and_every_query_answers() -> Result<()> {
     if skipped_without(PROGRAMS) || Helm::is_missing() {
         return Ok(());

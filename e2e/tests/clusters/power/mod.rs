@@ -74,6 +74,7 @@ async fn mistakes(cluster: &Cluster<'_>, bmc: &Bmc) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn ipmi_brings_back_a_drained_node_and_a_stopped_cluster() -> Result<()> {
     run(Kind::SingleK3s, &["w-01"], async |cluster| {
         let mut bmc = Bmc::ipmi(cluster)?;
