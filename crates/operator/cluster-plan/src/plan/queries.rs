@@ -173,11 +173,15 @@ pub fn hosts_to_inspect(observed: &Observed) -> Vec<MachineName> {
 
 /// The workers on which to check Kubernetes, given the response of the workload cluster: those that may
 /// have been reinstalled, may need credentials to join, wait for their adoption, are down after their update, or may lose
-/// volumes, and during a long outage those that wait for an update or have just had one.
+/// volumes, and during a long outage or a start those that wait for an update or have just had one.
 pub fn workers_to_inspect(observed: &Observed, now: Timestamp) -> Vec<MachineName> {
     let inventory = Inventory::of(observed);
     let is_unreachable = matches!(observed.workload, Workload::Unreachable { .. });
     let is_outage = observed.has_stale_nodes(now);
+    let is_starting = observed
+        .cluster
+        .stop()
+        .is_some_and(|it| it.started_at.is_some());
     let has_hooks = (observed.inspections.values().flatten()).any(|it| it.has_hooks);
     let joins_by_itself = matches!(
         inventory.distribution,
@@ -215,7 +219,9 @@ pub fn workers_to_inspect(observed: &Observed, now: Timestamp) -> Vec<MachineNam
                 || is_down_under_watch
                 || view.has_new_machine_id()
                 || is_changing
-                    && (is_outage || is_unreachable && view.node.is_some_and(|it| !it.ready))
+                    && (is_outage
+                        || is_starting
+                        || is_unreachable && view.node.is_some_and(|it| !it.ready))
                 || may_need_join(view))
     };
     let workers = inventory.claimed(Role::Worker);

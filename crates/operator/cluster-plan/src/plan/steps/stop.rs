@@ -310,7 +310,10 @@ fn start(
                 .all(|node| it.host.is_nodeless || node.ready && node.boot_id == it.host.boot_id)
     };
     let (ready, missing): (Vec<_>, Vec<_>) = stopped.partition(is_back);
-    let is_settled = missing.is_empty()
+    // An interrupted update may be what keeps a node down, and only its rollout can undo it.
+    let is_left_to_rollout =
+        |it: &&MachineState| has_booted(it) && it.host.power.responds && it.awaits_health_check();
+    let is_settled = missing.iter().all(is_left_to_rollout)
         && observed.workload.uncertainty(now).is_none()
         && ready.iter().all(|it| it.host.power.responds);
     // The last backup may have become overdue.

@@ -8,8 +8,8 @@ use nico_api::labels;
 use nico_api::machine_operation::OperationType::{Maintenance, Reboot};
 
 use super::power::{blockers, cuts, is_ready, play};
-use super::{K0s, K3s, Kubeadm, run, world_after};
-use crate::events::{Event, Quality, Setup};
+use super::{K0s, K3s, Kubeadm, push_that_breaks, run, world_after};
+use crate::events::{Component, Event, Quality, Setup};
 use crate::world::World;
 
 #[test]
@@ -76,6 +76,32 @@ fn a_rollout_continues_after_a_stop_at_any_moment() {
         let world = world_after(&Setup::one_cluster(K3s, 1, 1), &events);
         assert!(is_ready(&world), "{rounds}\n{}", world.recent_log());
     }
+}
+
+#[test]
+fn a_start_does_not_wait_for_a_node_that_its_update_has_broken() {
+    let mut world = world_after(
+        &Setup::one_cluster(K3s, 1, 2),
+        &[
+            push_that_breaks(Component::Kubelet, 0),
+            run(40, 3),
+            Event::Stop(0),
+            run(20, 3),
+            run(2, 3000),
+            Event::PowerOn(0),
+            Event::PowerOn(2),
+            run(12, 15),
+        ],
+    );
+    let is_stopped = |world: &World| world.clusters[0].object.stop().is_some();
+    assert!(is_stopped(&world), "{}", world.recent_log());
+    play(&mut world, &[Event::PowerOn(1), run(8, 15)]);
+    assert!(!is_stopped(&world), "{}", world.recent_log());
+    let has_broken_node =
+        |world: &World| world.clusters[0].nodes.values().any(|it| !it.reports_ready);
+    assert!(has_broken_node(&world), "{}", world.recent_log());
+    play(&mut world, &[run(80, 15)]);
+    assert!(!has_broken_node(&world), "{}", world.recent_log());
 }
 
 #[test]

@@ -62,7 +62,7 @@ pub(super) fn stop(subject: &Subject<'_>) -> Option<Notice> {
             ClusterReason::Stopping => "Wait until its hosts are off.".to_owned(),
             ClusterReason::Stopped => format!("Run {start}, or switch its hosts on."),
             _ if ready == total => "Wait until it is Ready.".to_owned(),
-            _ => "Switch on any host that is still off.".to_owned(),
+            _ => "Switch on any host that is still off. NICO waits up to ten minutes.".to_owned(),
         },
         ..Notice::default()
     })
