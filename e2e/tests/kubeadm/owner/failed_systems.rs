@@ -1,4 +1,4 @@
-//! Finds a system that is activated again after NICO has blamed it.
+//! Finds a system that is activated again after NICO has blamed it, or its host has rolled it back.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -17,6 +17,8 @@ pub struct Activations {
     /// The store path of the last system with a mistake.
     suspect: Option<String>,
     failed: BTreeSet<String>,
+    /// The last system without a mistake, to which a rollback returns.
+    working: String,
     /// Whether the last system that was activated has a mistake.
     pub has_mistake: bool,
     /// The seconds in which a mistyped flag crashes k3s. They begin only after the activation has stopped the working k3s.
@@ -29,6 +31,7 @@ impl Activations {
             log: Tail::new(host.disk().join("var/log/activations")),
             suspect: None,
             failed: BTreeSet::new(),
+            working: String::new(),
             has_mistake: false,
             crash_loop: 0..0,
         }
@@ -60,6 +63,8 @@ impl Activations {
                 timeline.violation(&format!("{system} has failed, and is activated again"));
             } else if self.has_mistake {
                 self.suspect = Some(system.to_owned());
+            } else if std::mem::replace(&mut self.working, system.to_owned()) == system {
+                self.failed.extend(self.suspect.take());
             }
         }
         self.failed.extend(self.suspect.take_if(|_| is_blamed));

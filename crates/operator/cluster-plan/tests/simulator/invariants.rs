@@ -233,6 +233,7 @@ pub(crate) fn of_plan(
     control_planes::of_plan(world, number, observed, plan)?;
     joins::of_plan(world, number, observed, plan)?;
     upkeep::of_plan(observed, plan)?;
+    history::of_plan(observed, plan)?;
     domains::of_plan(world, number, observed, plan)?;
     waits::of_plan(world, number, observed, plan)?;
     first_activations(world, number, plan)?;

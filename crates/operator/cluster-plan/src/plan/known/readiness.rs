@@ -9,7 +9,8 @@ use nico_api::names::MachineName;
 
 use super::placement::Placement;
 use super::revision::{
-    has_deferred_reboot, is_same_revision, may_reboot, references_secret_directly,
+    has_deferred_reboot, is_same_except_members, is_same_revision, may_reboot,
+    references_secret_directly,
 };
 use crate::naming;
 use crate::observed::{Drain, Node, Observed, Workload};
@@ -62,6 +63,8 @@ pub struct MachineState {
     pub runs_desired: bool,
     /// Whether the last applied commit is the desired one, regardless of other changes to the spec.
     pub runs_commit: bool,
+    /// Whether the machine has been sent from another commit to the desired one, and only the members have changed since.
+    pub(crate) has_old_members: bool,
 
     /// The state of the machine's Node in the workload cluster.
     pub node: NodeState,
@@ -397,6 +400,15 @@ pub fn machine_state(
         .filter(is_untouched)
         .and_then(|_| Some((record.previous.as_ref()?, desired?)))
         .is_some_and(|(runs, desired)| is_same_revision(runs, &desired.spec));
+    let has_old_members = existing.zip(desired).is_some_and(|(existing, desired)| {
+        !updated
+            && !existing.spec.hold
+            && record
+                .previous
+                .iter()
+                .any(|it| it.reference != existing.spec.reference)
+            && is_same_except_members(&existing.spec, &desired.spec)
+    });
     let status = existing.and_then(|existing| existing.status.as_ref());
     let applied = status.and_then(|status| status.applied_commit.as_ref());
     let node = node_state(inventory, machine);
@@ -427,6 +439,7 @@ pub fn machine_state(
         has_old_token: existing.is_some_and(|existing| has_old_token(observed, existing, &record)),
         has_old_settings: false,
         runs_desired,
+        has_old_members,
         runs_commit: desired.is_some_and(|desired| Some(&desired.spec.reference) == applied),
 
         node,

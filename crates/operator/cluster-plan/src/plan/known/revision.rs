@@ -6,7 +6,7 @@ use nico_api::nixos_configuration::{AdditionalFile, RebootPolicy};
 use super::inventory::MachineView;
 use crate::naming;
 
-use super::topology::{CLUSTER_NIX, without_join};
+use super::topology::{CLUSTER_NIX, without_join, without_members};
 
 /// Whether `existing` specifies the same revision as `desired`.
 ///
@@ -35,6 +35,25 @@ pub fn is_same_revision(
     (may_reboot(existing) || !may_reboot(desired))
         && comparable(existing) == comparable(desired)
         && (files(existing) == files(&with_existing_secret_names(existing, desired)))
+}
+
+/// Like [`is_same_revision`], but ignores the cluster's members too.
+pub(crate) fn is_same_except_members(
+    existing: &NixosConfigurationSpec,
+    desired: &NixosConfigurationSpec,
+) -> bool {
+    let [existing, desired] = [existing, desired].map(|spec| {
+        let mut spec = spec.clone();
+        let files = spec.additional_files.iter_mut();
+        for text in files
+            .filter(|it| it.path == CLUSTER_NIX)
+            .flat_map(|it| &mut it.inline)
+        {
+            text.truncate(without_members(text).len());
+        }
+        spec
+    });
+    is_same_revision(&existing, &desired)
 }
 
 /// Whether the activation of a spec may reboot its machine.

@@ -94,6 +94,12 @@ pub fn without_join(text: &str) -> Cow<'_, str> {
     }
 }
 
+/// The part of a `cluster.nix` that does not depend on the members.
+pub(crate) fn without_members(text: &str) -> &str {
+    text.split_once("\n  controlPlane = ")
+        .map_or(text, |it| it.0)
+}
+
 /// The name of the join target in a `cluster.nix`.
 pub fn server_name(text: &str) -> Option<&str> {
     let (_, server) = split_join(text)?;

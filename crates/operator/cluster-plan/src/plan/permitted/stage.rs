@@ -69,13 +69,18 @@ pub fn of(member: &MachineState, attempt: &str) -> Stage {
     let is_failed = annotations.failure.iter().any(|it| it.attempt == attempt);
     let is_draining = member.is_drained_for(DrainKind::Rollout(attempt));
     let has_turn = annotations.changing_since.is_some() && annotations.failure.is_none();
+    // New members wait for the result of a commit. Staging them would hide its failure, and activate it again.
+    let keeps_turn = has_turn
+        && member.has_old_members
+        && member.awaits_health_check()
+        && !member.awaits_permit();
     match &member.configuration {
         ConfigurationState::Absent if member.facts.has_joined == Yes => Stage::Outdated,
         ConfigurationState::Absent | ConfigurationState::New(_) => Stage::Joining,
         ConfigurationState::Removing => Stage::Leaving,
         _ if is_failed && member.is_settled() => Stage::Recovered,
         _ if is_failed => Stage::Failed,
-        _ if !member.updated => Stage::Outdated,
+        _ if !member.updated && !keeps_turn => Stage::Outdated,
         ConfigurationState::Applied if member.has_drifted => Stage::Outdated,
         // A Ready Node is part of the cluster, so its update still needs the health check.
         _ if member.awaits_join() && (!has_turn || member.facts.is_down()) => Stage::Joining,

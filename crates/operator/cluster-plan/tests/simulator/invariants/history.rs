@@ -1,11 +1,15 @@
 //! Invariants of `status.history`.
 
+use kube::ResourceExt;
 use nico_api::kubernetes_cluster::{HistoryResult, KubernetesClusterStatus};
-use nico_api::node_change::FailedStep;
+use nico_api::node_change::{FailedStep, NodeChange};
+use nico_api::reason::ConfigurationReason;
+use nico_cluster_plan::action::Action;
 use nico_cluster_plan::observed::Observed;
-use nico_cluster_plan::plan::attempt;
+use nico_cluster_plan::plan::{Plan, attempt, drift};
 
 use crate::commits::systems;
+use crate::configuration::has_reason;
 use crate::world::World;
 
 /// The history starts with the desired commit, and is never the only reason for a status write.
@@ -70,6 +74,38 @@ fn keeps_failure(observed: &Observed, after: &KubernetesClusterStatus) -> Result
         true => Err("a commit that changes no system retries a failed one".to_owned()),
         false => Ok(()),
     }
+}
+
+/// Other members are not staged on a node that is in the health check of a new commit, whose failure would then go unrecorded.
+pub(super) fn of_plan(observed: &Observed, plan: &Plan) -> Result<(), String> {
+    for action in &plan.actions {
+        if let Action::StageConfiguration(new) = action
+            && let Some(old) = observed.configurations.get(&new.name_any())
+            && has_reason(old, ConfigurationReason::Applied)
+            && !drift::is_reported(old)
+        {
+            let record = NodeChange::of(old);
+            let is_checked = record.changing_since.is_some()
+                && record.failure.is_none()
+                && !record.health_check.has_passed();
+            let is_new = record
+                .previous
+                .is_some_and(|it| it.reference != old.spec.reference);
+            let [before, after] = [&old.spec, &new.spec].map(|spec| {
+                let mut spec = spec.clone();
+                spec.additional_files.retain(|it| it.path != "cluster.nix");
+                spec.hold = false;
+                spec
+            });
+            if is_checked && is_new && before == after {
+                return Err(format!(
+                    "other members interrupt the update of {}",
+                    new.name_any()
+                ));
+            }
+        }
+    }
+    Ok(())
 }
 
 pub(crate) fn has_finished_rollback(status: &KubernetesClusterStatus) -> bool {

@@ -134,6 +134,41 @@ fn a_failure_keeps_the_name_of_its_commit_also_if_an_earlier_release_recorded_it
 }
 
 #[test]
+fn a_machine_that_comes_or_goes_during_an_update_does_not_hide_its_failure() {
+    for push in [
+        push_that_breaks(Component::Kubelet, 0),
+        Event::Push(0, Quality::DoesNotActivate(1)),
+    ] {
+        for workers in [1, 3] {
+            let mut setup = Setup::one_cluster(K3s, 1, 2);
+            setup.spare = 1;
+            let mut world = world_after(&setup, &[Event::UseDefaults, push]);
+            let attempts = |world: &World| {
+                world
+                    .timeline
+                    .iter()
+                    .filter(|it| it.ends_with("m-001 activates 1"))
+                    .count()
+            };
+            let has_begun = (0..100).any(|_| {
+                world.apply_event(&run(1, 3)).unwrap();
+                attempts(&world) > 0
+            });
+            assert!(has_begun, "{:?}", world.timeline);
+            for event in [Event::Scale(0, workers), SETTLE, SETTLE] {
+                world.apply_event(&event).unwrap();
+            }
+            assert_eq!(
+                (attempts(&world), status(&world).history[0].result),
+                (1, HistoryResult::Failed),
+                "{}",
+                world.recent_log()
+            );
+        }
+    }
+}
+
+#[test]
 fn any_commit_retries_a_failure_that_is_not_the_fault_of_the_system() {
     let begin = [Event::Push(0, Quality::Good), run(3, 5)];
     for (before, after, step) in [

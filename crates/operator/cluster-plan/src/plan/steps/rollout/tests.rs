@@ -115,6 +115,7 @@ pub(in crate::plan) fn member(line: &str) -> MachineState {
         has_old_token: false,
         has_old_settings: false,
         runs_desired: false,
+        has_old_members: false,
         runs_commit: matches!(
             state,
             "drifted" | "updated" | "current" | "activated" | "verified"
