@@ -206,15 +206,26 @@ impl Home {
         Ok(())
     }
 
-    /// Runs the first command of `nico status` that changes something. The last commit has no mistake, so it is not rolled back.
-    pub fn follow_advice(&mut self) -> Result<()> {
+    fn notices(&self) -> Result<Vec<Value>> {
         let report: Value = self
             .workstation
             .run("nico status --output json || true")?
             .parse()?;
-        let notices = report["clusters"][0]["explanation"]["notices"]
-            .as_array()
-            .context("no notices")?;
+        let notices = report["clusters"][0]["explanation"]["notices"].as_array();
+        Ok(notices.cloned().unwrap_or_default())
+    }
+
+    /// NICO distrusts a plug if an accident hits another node right after a cut. Only a person can end that alarm.
+    pub fn has_distrusted_plug(&self) -> Result<bool> {
+        let notices = self.notices()?;
+        Ok(notices
+            .iter()
+            .any(|it| it["reason"] == "PowerControlRevoked"))
+    }
+
+    /// Runs the first command of `nico status` that changes something. The last commit has no mistake, so it is not rolled back.
+    pub fn follow_advice(&mut self) -> Result<()> {
+        let notices = self.notices()?;
         let mut commands = notices
             .iter()
             .filter_map(|it| it["nextStep"].as_str())
