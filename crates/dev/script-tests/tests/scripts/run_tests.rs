@@ -42,6 +42,18 @@ fn a_run_of_nextest_ends_with_the_skipped_and_retried_tests() {
 }
 
 #[test]
+fn a_test_whose_output_is_not_captured_counts_once() {
+    if nico_requirements::find("cargo-nextest").is_none() {
+        return nico_requirements::skip("needs cargo-nextest");
+    }
+    let (_, output) = run("run-tests --filtered cargo nextest run --no-capture is_flaky");
+    assert!(
+        output.ends_with("\n0 passed, 1 failed, 0 skipped\n"),
+        "{output}"
+    );
+}
+
+#[test]
 fn a_run_of_cargo_test_ends_with_the_skipped_tests_and_keeps_its_failure() {
     let (succeeded, output) = run("run-tests cargo test");
     let end = format!("{SKIPPED}0 passed, 1 failed, 2 skipped\n");
