@@ -330,9 +330,11 @@ impl World {
                 .annotations_mut()
                 .insert(FORCE_REMOVE.to_owned(), "true".to_owned());
         }
+        // As in the operator's merge patch, an empty record removes the annotation.
         self.change(machine, |it| {
-            it.annotations_mut()
-                .extend([(REMEDIATION.to_owned(), record.to_json().unwrap_or_default())]);
+            let annotations = it.annotations_mut();
+            annotations.remove(REMEDIATION);
+            annotations.extend(record.to_json().map(|it| (REMEDIATION.to_owned(), it)));
         });
     }
 }
