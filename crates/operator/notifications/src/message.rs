@@ -3,6 +3,7 @@
 use k8s_openapi::jiff::Timestamp;
 use nico_api::explanation::{Level, Notice};
 use nico_api::kubernetes_cluster::ProviderType;
+use nico_clusters::report::cause::Cause;
 use nico_terminal::text::{abridge, printable};
 use serde::{Deserialize, Serialize};
 
@@ -54,14 +55,14 @@ pub(crate) struct Message {
 impl Message {
     /// Logs and details stay behind, because more people can read a channel than the cluster.
     pub(crate) fn of(event: Kind, notice: &Notice) -> Self {
-        let text = |text, bytes| abridge(printable(text), bytes);
+        let text = |text: &str, bytes| abridge(printable(text), bytes);
         Self {
             event,
             severity: notice.level,
             id: String::new(),
             timestamp: Timestamp::UNIX_EPOCH,
             what: text(&notice.what, 200),
-            cause: text(&notice.cause, 800),
+            cause: text(&Cause::of(&notice.cause).headline, 800),
             next_step: text(&notice.next_step, 400),
             commit: notice.commit.clone(),
             machines: notice.machines.iter().take(20).cloned().collect(),

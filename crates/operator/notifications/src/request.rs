@@ -198,7 +198,8 @@ mod tests {
         let text = "<!channel> @everyone 🎉\r\nX-Email: a@b &\"".repeat(500);
         let notice = Notice {
             what: text.clone(),
-            cause: text.clone(),
+            // Only the first line of a cause is sent.
+            cause: text.replace('\n', ""),
             next_step: text,
             commit: Some("c0".to_owned()),
             ..Notice::default()

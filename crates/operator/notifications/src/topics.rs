@@ -504,7 +504,8 @@ mod tests {
 
     #[test]
     fn a_failure_without_a_notice_has_its_cause_from_the_history() {
-        let failure = json!({"machine": "w", "step": "Apply", "message": "not confirmed"});
+        let message = "not confirmed\nthe host rolled back to its previous system";
+        let failure = json!({"machine": "w", "step": "Apply", "message": message});
         let topics =
             topics(json!({"history": [{"commit": "c", "result": "Failed", "failure": failure}]}));
         let Message { what, cause, .. } = &topics[0].message;
