@@ -239,6 +239,7 @@ impl Subject<'_> {
                     (kept, running) if kept == members().count() => {
                         format!("the cluster still runs {running}, and {nodes}")
                     }
+                    (0, _) => nodes,
                     (kept, running) => {
                         format!("{nodes}, and {running} is still on {kept} of {total}")
                     }

@@ -4,6 +4,8 @@
 use std::path::Path;
 
 use nico_api::explanation::Explanation;
+use nico_api::labels::POWER_REVOKED;
+use nico_api::machine::PowerState;
 use nico_api::names::MachineName;
 use nico_terminal::tree::Line;
 use serde_json::{from_value, json};
@@ -243,8 +245,8 @@ fn failed() -> World {
     world
 }
 
-#[test]
-fn status_while_a_machine_is_off_and_another_leaves() {
+/// Returns a cluster whose worker w-01 does not respond.
+fn with_silent_host() -> World {
     let mut world = five();
     world.change("w-01", |machine| {
         let status = machine.status.get_or_insert_default();
@@ -262,11 +264,63 @@ fn status_while_a_machine_is_off_and_another_leaves() {
     let node = observed_node(&mut world, "w-01");
     node.ready = false;
     node.message = "Kubelet stopped posting node status.".to_owned();
+    world
+}
+
+#[test]
+fn a_silent_host_with_a_distrusted_plug_can_still_be_started() {
+    let mut world = with_silent_host();
+    world.change("w-01", |machine| {
+        let http = json!({"stateURL": "http://plug", "onURL": "http://plug/on", "offURL": "http://plug/off"});
+        machine.spec.power = from_value(json!({"http": http})).unwrap();
+        let status = machine.status.get_or_insert_default();
+        status.power.get_or_insert_default().state = PowerState::PoweredOn;
+        let doubt = (POWER_REVOKED.to_owned(), "w-02 failed".to_owned());
+        machine.metadata.annotations = Some([doubt].into());
+    });
+    let notice = report(&world).clusters[0].explanation.notices[0].clone();
+    let advice = "feeds only this machine, run `nico machines power cycle w-01";
+    assert!(notice.next_step.contains(advice), "{notice:?}");
+}
+
+#[test]
+fn status_while_a_machine_is_off_and_another_leaves() {
+    let mut world = with_silent_host();
     world.start_removal("w-02");
     let report = report(&world);
     assert_eq!(state_of(&report, "w-01"), MachineState::NotReady);
     assert_eq!(state_of(&report, "w-02"), MachineState::Leaving);
     compare("status-machine-off.txt", &text::of_status(&report, WIDTH));
+}
+
+#[test]
+fn a_failed_reset_is_not_left_to_a_later_commit() {
+    let mut world = five();
+    world.start_removal("w-02");
+    world.report_not_ready("w-02", "RolledBack", "the activation has failed");
+    let status = world.configuration("w-02").status.as_mut().unwrap();
+    status.last_attempt = from_value(json!({"step": "Activate", "outcome": "RolledBack"})).unwrap();
+    let name = world.configuration("w-02").metadata.name.clone().unwrap();
+    let notice = report(&world).clusters[0].explanation.notices[0].clone();
+    assert!(notice.what.ends_with("failed to reset w-02"), "{notice:?}");
+    for verb in ["delete --force", "reconcile"] {
+        let command = format!("`nico {verb} nixconf/{name}");
+        assert!(notice.next_step.contains(&command), "{notice:?}");
+    }
+}
+
+#[test]
+fn a_commit_that_no_node_runs_any_more_is_not_named() {
+    let mut snapshot = snapshot(&five());
+    let mut cluster = snapshot.clusters.iter().next().unwrap().clone();
+    let status = cluster.status.as_mut().unwrap();
+    status.revision.as_mut().unwrap().commit = "9".repeat(40);
+    snapshot.clusters = Known::of([cluster]);
+    let report = status::report(&snapshot, at(1060));
+    assert_eq!(
+        report.clusters[0].explanation.service,
+        "5 of 5 nodes are ready."
+    );
 }
 
 #[test]

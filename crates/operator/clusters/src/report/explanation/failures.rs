@@ -1,5 +1,6 @@
 //! The notices about changes that have failed.
 
+use kube::ResourceExt;
 use nico_api::explanation::{Level, Notice};
 use nico_api::kubernetes_cluster::Phase;
 use nico_api::node_change::FailedStep;
@@ -9,7 +10,6 @@ use super::grouping::{Group, group};
 use super::{Subject, listed};
 use crate::report::cause::Cause;
 use crate::report::lane::{Failure, Lane, Stage};
-use crate::report::machine_state::MachineState;
 use crate::report::text::short;
 
 /// The changes that have failed.
@@ -40,8 +40,9 @@ fn of_change(subject: &Subject<'_>, mut group: Group<'_, &Failure>) -> Notice {
     let log = (first.configuration).and_then(|it| snapshot.log(it, &failure.message));
     let log = log.map(|it| group.cause.quote(it, failure.stage <= Stage::Build));
     let is_late = failure.step == Some(FailedStep::Watch);
+    let reset = first.configuration.filter(|it| it.is_removal_approved());
     let verb = match (failure.stage, ConfigurationReason::parse(&failure.reason)) {
-        _ if first.machine.state == MachineState::Leaving => "failed to reset",
+        _ if reset.is_some() => "failed to reset",
         (_, Some(ConfigurationReason::EvaluationFailed)) => "failed to evaluate for",
         (Stage::Evaluate, _) => "cannot be prepared for",
         (Stage::Build, _) => "failed to build for",
@@ -67,6 +68,7 @@ fn of_change(subject: &Subject<'_>, mut group: Group<'_, &Failure>) -> Notice {
         ["reconcile", "rollback"].map(|it| subject.command(it, &subject.report.name));
     let can_roll_back = subject.report.running().is_some() && subject.report.rollback.is_none();
     let next_step = match failure.stage {
+        _ if let Some(reset) = reset => reset_advice(subject, &reset.name_any()),
         _ if !has_stopped => {
             "NICO retries by itself. If the cause is in the flake, push a fix.".to_owned()
         }
@@ -117,4 +119,14 @@ fn of_change(subject: &Subject<'_>, mut group: Group<'_, &Failure>) -> Notice {
         machines,
         next_step,
     }
+}
+
+/// A reset keeps its commit, because a later one may no longer describe the machine's disks.
+fn reset_advice(subject: &Subject<'_>, configuration: &str) -> String {
+    let [release, retry] = ["delete --force", "reconcile"]
+        .map(|it| subject.command(it, &format!("nixconf/{configuration}")));
+    format!(
+        "A later commit does not change the reset. If the cause is in the flake, release the machine with {release}, \
+         and clean its host by hand. Otherwise retry with {retry}."
+    )
 }

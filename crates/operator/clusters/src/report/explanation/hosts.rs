@@ -144,7 +144,10 @@ fn notice(subject: &Subject<'_>, group: Group<'_, Fault<'_>>) -> Notice {
                     Some(PowerState::PoweredOn)
                         if machine.is_some_and(|it| it.power_doubt().is_some()) =>
                     {
-                        CHECK_HOST.to_owned()
+                        format!(
+                            "{CHECK_HOST} If you are sure that its power control feeds only this machine, run {}.",
+                            power("cycle")
+                        )
                     }
                     Some(PowerState::PoweredOn) => format!(
                         "The host has power. Check its network, or run {}.",
