@@ -215,12 +215,12 @@ impl Home {
         Ok(notices.cloned().unwrap_or_default())
     }
 
-    /// NICO distrusts a plug if an accident hits another node right after a cut. Only a person can end that alarm.
-    pub fn has_distrusted_plug(&self) -> Result<bool> {
+    /// An accident can revoke the trust in a plug, or stop a restart. Only a person can end those alarms.
+    pub fn awaits_owner(&self) -> Result<bool> {
         let notices = self.notices()?;
         Ok(notices
             .iter()
-            .any(|it| it["reason"] == "PowerControlRevoked"))
+            .any(|it| it["reason"] == "PowerControlRevoked" || it["reason"] == "RestartFailed"))
     }
 
     /// Runs the first command of `nico status` that changes something. The last commit has no mistake, so it is not rolled back.

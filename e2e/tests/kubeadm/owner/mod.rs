@@ -70,7 +70,7 @@ async fn live(home: &mut Home, seed: u64, seconds: u64) -> Result<()> {
     for advice in 0.. {
         home.run_until(RECOVERY, |it| it.is_settled() || it.has_stalled())
             .await?;
-        if home.is_settled() && !home.has_distrusted_plug()? {
+        if home.is_settled() && !home.awaits_owner()? {
             break;
         }
         ensure!(advice < MAX_ADVICE, "the advice does not help");
