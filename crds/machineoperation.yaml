@@ -60,6 +60,13 @@ spec:
                 format: date-time
                 nullable: true
                 type: string
+              hangingBootId:
+                description: |-
+                  With `haltedAt`: the ID of the boot in which the host hangs instead of powering off. Its power is then cycled also through
+                  a BMC.
+                maxLength: 64
+                nullable: true
+                type: string
               immediate:
                 description: "For `PowerOff` and `PowerCycle`: whether the power is cut without shutting the host down first."
                 type: boolean
@@ -128,6 +135,8 @@ spec:
                     - StopPods
                     - Halt
                     - Cancel
+                    - ReleaseShares
+                    - ReleaseDisks
                     type: string
                 required:
                 - deadline

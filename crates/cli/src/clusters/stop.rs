@@ -8,7 +8,7 @@ use clap::Args;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use kube::api::{Patch, PatchParams, PostParams};
+use kube::api::{ListParams, Patch, PatchParams, PostParams};
 use nico_api::kubernetes_cluster::conditions::READY;
 use nico_api::kubernetes_cluster::{Phase, Stop, StopPhase};
 use nico_api::machine_operation::{OperationPhase, OperationType};
@@ -40,7 +40,7 @@ const INCOMPLETE: u8 = 3;
 /// Backs up etcd, ends the Pods without moving them, and powers the hosts off over SSH: the workers first, and NICO's own host
 /// last. A stopped cluster gets no rollout, no remediation and no alerts. The stop continues if you interrupt the command.
 ///
-/// Exit codes: 0 stopped, 3 stopped without the backup or without some hosts, 1 failed or canceled.
+/// Exit codes: 0 stopped, 3 stopped without the backup, a clean unmount or some hosts, 1 failed or canceled.
 #[derive(Args)]
 pub(crate) struct StopArguments {
     /// Name of the cluster.
@@ -143,10 +143,17 @@ pub(crate) async fn stop(arguments: StopArguments) -> anyhow::Result<ExitCode> {
         !stop.hosts.is_empty(),
         "cannot stop {name}: no host was shut down"
     );
-    Screen::new().say(&format!(
-        "{name} is stopped. Run {}, or switch its hosts on.",
-        cluster.command("start")
-    ))?;
+    let start = cluster.command("start");
+    let hangs = stop
+        .problems
+        .iter()
+        .any(|it| it.contains("has not powered off"));
+    Screen::new().say(&match hangs {
+        true => format!(
+            "{name} is stopped, but not all of its hosts are off. Run {start} to bring it back."
+        ),
+        false => format!("{name} is stopped. Run {start}, or switch its hosts on."),
+    })?;
     Ok(if stop.problems.is_empty() {
         ExitCode::SUCCESS
     } else {
@@ -290,9 +297,18 @@ pub(crate) async fn start(arguments: StartArguments) -> anyhow::Result<ExitCode>
 
 /// Requests power for the hosts that were shut down, and returns the names of the operations.
 async fn switch_on(management: &Management, stop: &Stop) -> anyhow::Result<Vec<String>> {
-    let (mut operations, mut manual) = (vec![], vec![]);
-    for name in stop.hosts.keys() {
+    let (mut operations, mut manual, mut stuck) = (vec![], vec![], vec![]);
+    let hanging = hanging_hosts(management).await?;
+    for (name, boot_id) in &stop.hosts {
         let machine = management.api::<Machine>().get_opt(name).await?;
+        let hangs = hanging.contains(name);
+        let can_cycle = |it: &Machine| {
+            !it.is_in_maintenance() && it.spec.power.iter().any(|it| it.wake_on_lan.is_none())
+        };
+        if hangs && !machine.as_ref().is_some_and(can_cycle) {
+            stuck.push(name.as_str());
+            continue;
+        }
         // Someone may be working on a machine in maintenance.
         if machine.is_none_or(|it| it.spec.power.is_none() || it.is_in_maintenance()) {
             manual.push(name.as_str());
@@ -300,6 +316,7 @@ async fn switch_on(management: &Management, stop: &Stop) -> anyhow::Result<Vec<S
         }
         let spec = MachineOperationSpec {
             halted_at: stop.stopped_at.map(|it| Time(it.min(stop.deadline))),
+            hanging_boot_id: hangs.then(|| boot_id.clone()),
             ..MachineOperationSpec::new(name, OperationType::PowerOn)
         };
         let mut operation = MachineOperation {
@@ -321,7 +338,21 @@ async fn switch_on(management: &Management, stop: &Stop) -> anyhow::Result<Vec<S
             manual.join(", ")
         ))?;
     }
+    if !stuck.is_empty() {
+        Screen::new().say(&format!(
+            "Switch off and on by hand, because the shutdown hangs: {}",
+            stuck.join(", ")
+        ))?;
+    }
     Ok(operations)
+}
+
+/// The machines that were told to power off, and still run.
+async fn hanging_hosts(management: &Management) -> anyhow::Result<Vec<String>> {
+    let operations = management.api::<MachineOperation>();
+    let operations = operations.list(&ListParams::default()).await?.into_iter();
+    let halts = operations.filter(MachineOperation::awaits_power_off);
+    Ok(halts.map(|it| it.spec.machine_ref.name).collect())
 }
 
 /// Forgets the operations that have ended.

@@ -103,6 +103,12 @@ pub struct MachineOperationSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub halted_at: Option<Time>,
 
+    /// With `haltedAt`: the ID of the boot in which the host hangs instead of powering off. Its power is then cycled also through
+    /// a BMC.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub hanging_boot_id: Option<String>,
+
     /// For `ShutDown`: the step, and its deadline.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shutdown: Option<Shutdown>,
@@ -117,7 +123,7 @@ pub struct Shutdown {
     pub deadline: Time,
 }
 
-/// The steps in the shutdown of a host, in order.
+/// The steps in the shutdown of a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum ShutdownStep {
     /// The host gets a timer, so that it also shuts down without NICO. The other steps act only on a host with that timer.
@@ -128,6 +134,10 @@ pub enum ShutdownStep {
     Halt,
     /// In place of `Halt`: the host drops its timer, and starts Kubernetes again.
     Cancel,
+    /// After `Schedule`: the Pods that use a network file system end, and it is unmounted.
+    ReleaseShares,
+    /// Before `StopPods`: the Pods that use a network block device end, and it is unmounted.
+    ReleaseDisks,
 }
 
 /// How a machine joins its cluster.
@@ -291,6 +301,13 @@ impl OperationType {
 }
 
 impl MachineOperation {
+    /// Whether the host has accepted the step `Halt`, and has not been seen to power off.
+    #[doc(hidden)]
+    pub fn awaits_power_off(&self) -> bool {
+        let has_accepted = self.status.iter().any(|it| it.powered_off_at.is_some());
+        self.spec.shutdown.is_some() && has_accepted && !self.is_finished()
+    }
+
     /// Returns the phase, which is `Pending` if there is no status yet.
     pub fn phase(&self) -> OperationPhase {
         let status = self.status.as_ref();

@@ -58,6 +58,10 @@ pub struct Switch {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cut_requested_at: Option<Timestamp>,
+    /// For [`Goal::Wake`]: the boot in which the host hangs instead of powering off.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hanging_boot_id: Option<String>,
 }
 
 impl stored::Record for Switch {

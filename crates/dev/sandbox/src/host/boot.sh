@@ -169,6 +169,17 @@ ExecStart=$sshd
 Restart=always
 END
 ln -s ../sshd.service ../systemd-journald.service "$wanted"
+# The network namespace outlives the host, and would go on answering for it.
+mkdir "$units/systemd-poweroff.service.d"
+printf '[Unit]\nWants=link-down.service\nAfter=link-down.service\n' >"$units/systemd-poweroff.service.d/link.conf"
+cat >"$units/link-down.service" <<END
+[Unit]
+DefaultDependencies=no
+After=final.target
+[Service]
+Type=oneshot
+ExecStart=-$(command -v ip) link set eth0 down
+END
 if [ -e "$profile" ] && [ ! -e "$profile/activate" ]; then
   # A system that is nothing but its program.
   cat >"$units/system-profile.service" <<END

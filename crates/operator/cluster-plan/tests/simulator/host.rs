@@ -1,6 +1,7 @@
 //! The true state of a host: its system, its kubelet, and its control plane processes.
 
 use nico_api::NixosConfigurationSpec;
+use nico_api::machine_operation::ShutdownStep;
 use nico_cluster_plan::role::Role;
 
 use crate::commits::Commit;
@@ -74,6 +75,10 @@ pub(crate) struct Host {
     pub(crate) plug: Plug,
     /// The time at which the timer of a stop shuts the host down.
     pub(crate) shutdown_at: Option<i64>,
+    /// The steps of a stop that have not yet unmounted the host's volumes.
+    pub(crate) mounts: Vec<ShutdownStep>,
+    /// Whether the host was told to power off, and has not got that far.
+    pub(crate) hangs: bool,
     pub(crate) is_ssh_up: bool,
     /// The time at which a commit has cut off SSH until the next boot. A worker with an odd number has lost its whole network.
     pub(crate) locked_out_at: Option<i64>,
@@ -119,6 +124,8 @@ impl Host {
             has_power: true,
             plug: Plug::default(),
             shutdown_at: None,
+            mounts: vec![],
+            hangs: false,
             is_ssh_up: true,
             locked_out_at: None,
             has_api_server_fault: false,
@@ -144,7 +151,11 @@ impl Host {
     }
 
     pub(crate) fn can_be_reached(&self, now: i64) -> bool {
-        self.has_power && self.is_ssh_up && self.locked_out_at.is_none() && now >= self.booted_at
+        self.has_power
+            && !self.hangs
+            && self.is_ssh_up
+            && self.locked_out_at.is_none()
+            && now >= self.booted_at
     }
 
     /// The host's system, if it belongs to this cluster.
@@ -168,7 +179,12 @@ impl Host {
         let is_set_up = self.system.is_some() && self.join != Join::Waiting;
         let is_cut_off =
             self.locked_out_at.is_some() && !self.is_control_plane() && self.number % 2 == 1;
-        self.has_power && is_set_up && !is_cut_off && !self.is_stranded && now >= self.up_at
+        self.has_power
+            && !self.hangs
+            && is_set_up
+            && !is_cut_off
+            && !self.is_stranded
+            && now >= self.up_at
     }
 
     pub(crate) fn kubelet_works(&self, now: i64) -> bool {
@@ -236,9 +252,10 @@ impl Host {
     }
 
     pub(crate) fn power(&mut self, on: bool, now: i64) {
-        if on && !self.has_power {
+        if on && (!self.has_power || self.hangs) {
             self.boot(now);
         }
+        self.hangs = false;
         if !on {
             self.cause = Cause::Environment;
         }

@@ -53,9 +53,9 @@ const DEADLINE: Duration = Duration::from_mins(10);
 
 /// The ends of the shares of that time for the backup, and for the Pods of the workers.
 const BACKUP_END: Duration = Duration::from_secs(120);
-const WORKER_PODS_END: Duration = Duration::from_secs(270);
+const WORKER_PODS_END: Duration = Duration::from_secs(330);
 
-/// Returns a cluster of two nodes whose stop has just given up its backup.
+/// Returns a cluster of two nodes whose stop has just given up its backup, and has unmounted the volumes.
 async fn stopping_cluster() -> (Lab, Operator) {
     let mut lab = Lab::start_embedded(&["cp-01", "w-01"]).await;
     let spec =
@@ -78,6 +78,10 @@ async fn stopping_cluster() -> (Lab, Operator) {
     );
     assert_eq!(lab.open_operations().await, [""; 0]);
     operator.skip(MARGIN).await;
+    lab.complete(&["cp-01 ReleaseShares", "w-01 ReleaseShares"])
+        .await;
+    lab.complete(&["cp-01 ReleaseDisks", "w-01 ReleaseDisks"])
+        .await;
     (lab, operator)
 }
 

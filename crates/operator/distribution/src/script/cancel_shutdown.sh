@@ -10,9 +10,12 @@ cancel_shutdown() {
   done
   # Without the script, a late request stops nothing.
   rm -f "$1"
+  # A step that has begun ends by its own deadline.
+  step=$(cat "$shutdown_files/step" 2>/dev/null)
+  while [ -n "$step" ] && grep -qsaF "$1" "/proc/$step/cmdline"; do sleep 0.2; done
   set -- "$shutdown_files"/containers*
   [ ! -e "$1" ] || start_kubelet
-  rm -f "$shutdown_files"/containers* "$shutdown_files/units"
+  rm -f "$shutdown_files"/containers* "$shutdown_files/units" "$shutdown_files/sidecars"
 }
 
 start_kubelet() {

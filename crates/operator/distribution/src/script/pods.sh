@@ -4,9 +4,12 @@
 # The bridges of Flannel and kube-router, which take their address from the Node's podCIDR once.
 pod_bridges='cni0 kube-bridge'
 
-# Prints the shim of each Pod. Docker's shims have another namespace.
+# Prints the shim of each Pod. Docker's shims have another namespace. The names come first, because reading the command line of a
+# process that waits for a dead volume can block.
 shim_processes() {
-  grep -lsaE 'containerd-shim[a-z0-9-]*.-namespace.k8s[.]io' "$root"/proc/[0-9]*/cmdline | sed 's,/cmdline$,,; s,.*/,,'
+  grep -ls containerd-shi "$root"/proc/[0-9]*/comm | while read -r name_file; do
+    grep -lsaE 'containerd-shim[a-z0-9-]*.-namespace.k8s[.]io' "${name_file%comm}cmdline"
+  done | sed 's,/cmdline$,,; s,.*/,,'
 }
 
 # Prints the first process of each container.

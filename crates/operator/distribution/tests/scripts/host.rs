@@ -11,11 +11,12 @@ use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use tempfile::TempDir;
 
 /// The commands that the scripts may use, besides `curl` and `systemctl`.
-const COMMANDS: [&str; 20] = [
+const COMMANDS: [&str; 21] = [
     "base64",
     "cat",
     "cut",
     "date",
+    "dd",
     "df",
     "du",
     "grep",
@@ -42,7 +43,7 @@ fn write_script(path: &Path, script: &str) {
     fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
 }
 
-fn find(command: &str) -> Option<PathBuf> {
+pub fn find(command: &str) -> Option<PathBuf> {
     let path = env::var_os("PATH").unwrap_or_default();
     let mut candidates = env::split_paths(&path).map(|directory| directory.join(command));
     candidates.find(|candidate| candidate.is_file())
@@ -153,7 +154,9 @@ impl Host {
         drop(stdin);
         let output = shell.wait_with_output().unwrap();
         let in_run = fs::read_dir(self.path("/run")).unwrap().flatten();
-        let in_run = in_run.filter(|it| it.file_name() != "virtual-ip").count();
+        let lasting = ["virtual-ip", "nico-shutdown"];
+        let in_run = in_run.filter(|it| !lasting.iter().any(|name| it.file_name() == *name));
+        let in_run = in_run.count();
         assert_eq!(in_run, 1, "the script left its work directory behind");
         output
     }

@@ -14,3 +14,4 @@ mod k0s;
 mod kubeconfig;
 mod restart;
 mod settings;
+mod shutdown;

@@ -19,8 +19,8 @@ use nico_ssh::Access;
 
 use super::Guarded;
 use super::execute::execute;
-use super::observe::{inspect_host, observe};
-use super::plan::{Plan, Step, plan, plan_for_host, power};
+use super::observe::{inspect_host, observe, sign_of_life};
+use super::plan::{Plan, Step, halt, plan, plan_for_host, power};
 use crate::host_lock::HostLocks;
 use crate::metrics::ReconcileMetrics;
 
@@ -141,6 +141,10 @@ impl Reconciler {
                     power::after_reading(operation, machine, reading, clock::now()),
                     None,
                 )
+            }
+            Plan::AwaitPowerOff(machine) => {
+                let sign = Box::pin(sign_of_life(&self.access, &self.power, machine)).await;
+                (halt::step(operation, &sign, clock::now()), None)
             }
             Plan::Switch(machine, switch) => {
                 self.power.begin(machine, &switch).await?;

@@ -212,6 +212,8 @@ async fn run(
             };
             let script = match shutdown.step {
                 ShutdownStep::Schedule => script::shutdown::schedule,
+                ShutdownStep::ReleaseShares => script::shutdown::release_shares,
+                ShutdownStep::ReleaseDisks => script::shutdown::release_disks,
                 ShutdownStep::StopPods => script::shutdown::stop_pods,
                 ShutdownStep::Halt => script::shutdown::halt,
                 ShutdownStep::Cancel => |_| script::shutdown::cancel(),

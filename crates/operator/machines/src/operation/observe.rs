@@ -2,13 +2,15 @@
 
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
-use nico_api::machine::TrialState;
+use nico_api::machine::{PowerState, TrialState};
 use nico_api::machine_operation::OperationPhase;
 use nico_api::{Machine, MachineOperation};
+use nico_power::PowerControl;
 use nico_runtime::causes::chain;
-use nico_ssh::{Access, Deadlines, Session};
+use nico_ssh::{Access, ConnectError, Deadlines, Session};
 
 use super::Guarded;
+use super::plan::halt::Sign;
 use super::plan::{Conflict, Host, Observed, lacks_approval};
 use crate::host_lock::{HostLock, HostLocks, Work};
 use crate::nix::host;
@@ -100,4 +102,38 @@ pub(super) async fn inspect_host(
         has_fallen_back: state.is_trial_requested && state.trial == Some(TrialState::Failed),
     };
     Ok((session, host))
+}
+
+/// Finds out whether a host that was told to power off still runs.
+pub(super) async fn sign_of_life(access: &Access, power: &PowerControl, machine: &Machine) -> Sign {
+    // A BMC that fails is not asked again, because it may lock the account.
+    let has_bmc = machine.spec.power.iter().any(|it| it.is_bmc())
+        && machine.power_state() != PowerState::Unknown
+        && machine.power_doubt().is_none();
+    let mut has_power = None;
+    if has_bmc {
+        has_power = (power.read(machine).await.ok()).and_then(|it| it.is_on);
+    }
+    if has_power == Some(false) {
+        return Sign::Off;
+    }
+    match access.connect(machine, &Deadlines::default()).await {
+        Ok(session) => {
+            let boot_id = host::inspect(&session).await.ok().and_then(|it| it.boot);
+            session.close().await;
+            boot_id.map_or(Sign::Network, Sign::Session)
+        }
+        // On loopback, the refusal comes from the near end of a tunnel.
+        Err(ConnectError::ConnectionRefused { endpoint }) if !is_loopback(&endpoint) => {
+            Sign::Network
+        }
+        Err(_) if has_power == Some(true) => Sign::Power,
+        Err(_) => Sign::Off,
+    }
+}
+
+fn is_loopback(endpoint: &str) -> bool {
+    ["127.", "[::1]:", "localhost:"]
+        .iter()
+        .any(|start| endpoint.starts_with(start))
 }

@@ -14,6 +14,7 @@ use nico_api::{Machine, MachineOperation, MachineOperationStatus, labels};
 use nico_distribution::JoinRole;
 use nico_etcd::MemberId;
 
+pub(super) mod halt;
 mod join;
 pub(super) mod power;
 
@@ -77,6 +78,8 @@ pub(super) enum Plan<'a> {
     Step(Step),
     /// The step depends on the host: see [`plan_for_host`].
     InspectHost(&'a Machine),
+    /// The step depends on whether the host still runs: see [`halt::step`].
+    AwaitPowerOff(&'a Machine),
     /// The step depends on the power control: see [`power::after_reading`].
     ReadPower(&'a Machine),
     /// The switch has to be stored on the Machine.
@@ -178,6 +181,9 @@ pub(super) fn plan(observed: &Observed, now: Timestamp) -> Plan<'_> {
             false => Plan::Step(Step::BeginMaintenance),
         };
     }
+    if operation.awaits_power_off() {
+        return Plan::AwaitPowerOff(machine);
+    }
     if operation.spec.shutdown.is_some() && operation.has_expired_permit(now) {
         return report(finished(
             operation,
@@ -244,17 +250,8 @@ pub(super) fn plan_for_host(
 ) -> Step {
     let is_running = operation.phase() == OperationPhase::Running;
     let is_disruptive = operation.spec.type_.is_disruptive();
-    let halted = || {
-        Step::Report(finished(
-            operation,
-            OperationPhase::Succeeded,
-            "The host has shut down",
-            now,
-        ))
-    };
     let host = match host {
         Ok(host) => host,
-        Err(_) if is_halting(operation) => return halted(),
         Err(cause) => {
             let cause = format!("The host is unreachable: {cause}");
             return Step::Report(unreachable(operation, &cause, now));
@@ -272,13 +269,6 @@ pub(super) fn plan_for_host(
             false => (OperationPhase::Succeeded, "The host has rebooted"),
         };
         return Step::Report(finished(operation, phase, message, now));
-    }
-    if is_halting(operation) {
-        return if has_rebooted {
-            halted()
-        } else {
-            Step::Wait(Duration::from_secs(1))
-        };
     }
     if is_held(operation, machine) {
         return Step::Report(waiting(operation, &in_maintenance(machine), now));
@@ -319,10 +309,6 @@ fn is_held(operation: &MachineOperation, machine: &Machine) -> bool {
     machine.is_in_maintenance() && operation.spec.shutdown.is_none()
 }
 
-fn is_halting(operation: &MachineOperation) -> bool {
-    status(operation).powered_off_at.is_some()
-}
-
 /// Returns the status after a command has run.
 pub(super) fn status_after(
     operation: &MachineOperation,
@@ -343,6 +329,9 @@ pub(super) fn status_after(
                 "The host shuts down by {:.0}",
                 shutdown.deadline.0
             )),
+            ShutdownStep::ReleaseShares | ShutdownStep::ReleaseDisks => {
+                succeeded("The volumes are unmounted")
+            }
             ShutdownStep::StopPods => succeeded("The Pods have ended"),
             ShutdownStep::Cancel => succeeded("The shutdown is canceled"),
             ShutdownStep::Halt => MachineOperationStatus {

@@ -107,6 +107,7 @@ fn new_switch(
         boot_id: machine.facts().boot_id().map(str::to_owned),
         halted_at: None,
         cut_requested_at: None,
+        hanging_boot_id: spec.hanging_boot_id.clone(),
         off_at,
         error: None,
         failure: None,

@@ -46,7 +46,7 @@ impl<'a> Situation<'a> {
     /// The first step towards a goal that needs no cut.
     fn without_cut(&self) -> Option<Step> {
         match (self.switch.goal, self.answer.supply) {
-            (Goal::Wake(_), _) if self.responds() => Some(self.enter(Stage::Done)),
+            (Goal::Wake(_), _) if self.responds() && !self.hangs() => Some(self.enter(Stage::Done)),
             (Goal::Wake(halted_at), Some(Supply::On)) => self.wake_with_power(halted_at),
             (Goal::On, Some(Supply::On)) => Some(self.enter(Stage::Done)),
             (Goal::On | Goal::Wake(_), Some(_)) => Some(self.enter(Stage::SwitchOn)),
@@ -55,7 +55,7 @@ impl<'a> Situation<'a> {
     }
 
     /// A host that has shut down behind a plug starts only after a cut. That waits while the host may still be shutting down, or
-    /// be booting because its power has returned. A BMC that reports power has a running host.
+    /// be booting because its power has returned. A BMC that reports power has a running host, unless that hangs.
     fn wake_with_power(&self, halted_at: Timestamp) -> Option<Step> {
         let device = &self.switch.device;
         let is_shutting_down = !has_elapsed(halted_at, device.shutdown_timeout(), self.now);
@@ -65,7 +65,19 @@ impl<'a> Situation<'a> {
         if is_shutting_down || is_booting {
             return Some(Step::Wait);
         }
-        device.is_bmc().then(|| self.enter(Stage::Done))
+        (device.is_bmc() && !self.hangs()).then(|| self.enter(Stage::Done))
+    }
+
+    /// Whether the host has not finished its shutdown, and has neither booted nor been without power since.
+    fn hangs(&self) -> bool {
+        let (Some(hanging), Goal::Wake(halted_at)) =
+            (&self.switch.hanging_boot_id, self.switch.goal)
+        else {
+            return false;
+        };
+        let powered_since = self.machine.power().and_then(|it| it.since.as_ref());
+        self.boot_id.is_none_or(|current| current == hanging)
+            && powered_since.is_none_or(|since| since.0 <= halted_at)
     }
 
     /// A host that responds is shut down before the cut.
@@ -288,6 +300,56 @@ impl<'a> Situation<'a> {
         match self.switch.error.as_deref() == Some(error) {
             true => Step::Wait,
             false => store(after(self.switch, Err(error.to_owned()), self.now)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    #[test]
+    fn a_start_cuts_a_server_only_if_it_hangs_in_its_shutdown() {
+        let (before, halted_at, after) = (
+            "2027-01-01T00:00:00Z",
+            "2027-01-01T01:00:00Z",
+            "2027-01-01T01:10:00Z",
+        );
+        for (hanging, powered_since, boot_id, expected) in [
+            (None, before, None, Stage::Done),
+            (Some("old"), before, None, Stage::SwitchOff),
+            (Some("old"), before, Some("old"), Stage::ShutDown),
+            (Some("old"), before, Some("new"), Stage::Done),
+            (Some("old"), after, None, Stage::Done),
+        ] {
+            let now = "2027-01-01T02:00:00Z";
+            let switch = json!({
+                "operation": "a", "startedAt": now, "since": now, "expires": "2027-01-01T03:00:00Z", "stage": "Check",
+                "goal": {"Wake": halted_at}, "automatic": false, "immediate": false, "netboot": false,
+                "device": {"ipmi": {"host": "bmc"}}, "hangingBootId": hanging,
+            });
+            let status = json!({"power": {"state": "PoweredOn", "since": powered_since}});
+            let situation = Situation {
+                switch: &from_value(switch).unwrap(),
+                machine: &Machine {
+                    spec: from_value(json!({"power": {"ipmi": {"host": "bmc"}}})).unwrap(),
+                    status: from_value(status).unwrap(),
+                    ..Machine::default()
+                },
+                answer: &Answer {
+                    supply: Some(Supply::On),
+                    ..Answer::default()
+                },
+                boot_id,
+                now: now.parse().unwrap(),
+            };
+            let step = situation.step();
+            assert!(
+                matches!(&step, Step::Store(next, None) if next.stage == expected),
+                "{hanging:?} {powered_since} {boot_id:?}: {step:?}"
+            );
         }
     }
 }

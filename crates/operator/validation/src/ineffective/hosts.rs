@@ -64,6 +64,7 @@ pub(super) fn operation(check: &mut Check<'_>) {
         ("immediate", "PowerOff PowerCycle"),
         ("netboot", "PowerOn PowerCycle"),
         ("haltedAt", "PowerOn"),
+        ("hangingBootId", "PowerOn"),
         (
             "drain",
             "Reboot RestartKubernetes PowerOff PowerCycle Maintenance",

@@ -3,14 +3,14 @@
 use k8s_openapi::jiff::Timestamp;
 use nico_api::kubernetes_cluster::{Stop, StopPhase};
 use nico_api::labels::OUT_OF_SERVICE;
-use nico_api::machine_operation::ShutdownStep;
+use nico_api::machine_operation::{OperationPhase, ShutdownStep};
 use nico_api::names::MachineName;
 use nico_api::power_switch::{Requester, Switch};
 use nico_cluster_plan::action::Action;
 use nico_cluster_plan::observed::{Node, Observed, Workload};
 use nico_cluster_plan::plan::Plan;
 
-use crate::world::World;
+use crate::world::{World, at};
 
 pub(super) fn of_plan(
     world: &World,
@@ -20,6 +20,8 @@ pub(super) fn of_plan(
 ) -> Result<(), String> {
     start_ends(world, number, observed, plan)?;
     for action in &plan.actions {
+        providers_outlast_mounts(world, observed, action)?;
+        hanging_hosts_are_named(world, observed, action)?;
         match action {
             Action::RecordStop(None) => start_has_waited(world, observed)?,
             Action::RequestShutdown(operation)
@@ -57,6 +59,63 @@ pub(super) fn of_plan(
                 return Err(format!("{machine} is uncordoned during its maintenance"));
             }
             _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// While there is time, nothing that may serve a volume ends before each host with a timer has tried to unmount it.
+fn providers_outlast_mounts(
+    world: &World,
+    observed: &Observed,
+    action: &Action,
+) -> Result<(), String> {
+    let (Action::RequestShutdown(request), Some(stop)) = (action, observed.cluster.stop()) else {
+        return Ok(());
+    };
+    let served: &[_] = match request.spec.shutdown.as_ref().unwrap().step {
+        ShutdownStep::ReleaseDisks => &[ShutdownStep::ReleaseShares],
+        ShutdownStep::StopPods | ShutdownStep::Halt => {
+            &[ShutdownStep::ReleaseShares, ShutdownStep::ReleaseDisks]
+        }
+        _ => &[],
+    };
+    let has_time = world.now < stop.requested_at.as_second() + 100;
+    for name in stop.hosts.keys().filter(|_| has_time) {
+        let host = &world.hosts[&name.parse().unwrap()];
+        let mut own = (observed.operations.iter()).filter(|it| it.spec.machine_ref.name == *name);
+        let is_expected =
+            host.shutdown_at.is_some() && !own.any(|it| it.phase() == OperationPhase::Failed);
+        if is_expected && served.iter().any(|it| host.mounts.contains(it)) {
+            return Err(format!("a provider ends while {name} has a volume mounted"));
+        }
+    }
+    Ok(())
+}
+
+/// A stop that ends in time does not report a host as off while that hangs.
+fn hanging_hosts_are_named(
+    world: &World,
+    observed: &Observed,
+    action: &Action,
+) -> Result<(), String> {
+    let Action::RecordStop(Some(stop)) = action else {
+        return Ok(());
+    };
+    let ends_in_time = stop.stopped_at == Some(at(world.now))
+        && at(world.now) <= stop.deadline
+        && observed
+            .cluster
+            .stop()
+            .is_some_and(|it| it.stopped_at.is_none());
+    for name in stop.hosts.keys().filter(|_| ends_in_time) {
+        let host = &world.hosts[&name.parse().unwrap()];
+        let is_named = stop
+            .problems
+            .iter()
+            .any(|it| it.starts_with(&format!("{name} has not powered off")));
+        if host.hangs && world.own_host != Some(host.number) && !is_named {
+            return Err(format!("{name} hangs, and is reported as off"));
         }
     }
     Ok(())
@@ -184,6 +243,6 @@ pub(super) fn of_final_state(world: &World) -> Result<(), String> {
     let off = world
         .hosts
         .iter()
-        .find(|it| !it.1.has_power || it.1.shutdown_at.is_some());
+        .find(|it| !it.1.has_power || it.1.hangs || it.1.shutdown_at.is_some());
     off.map_or(Ok(()), |(name, _)| Err(format!("{name} is left off")))
 }

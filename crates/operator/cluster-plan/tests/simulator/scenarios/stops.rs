@@ -49,6 +49,32 @@ fn a_cluster_stops_in_order_and_returns_by_command_or_by_hand() {
 }
 
 #[test]
+fn a_host_that_hangs_in_its_shutdown_is_reported_and_a_start_cycles_it() {
+    let mut world = world_after(
+        &Setup::one_cluster(K3s, 3, 2),
+        &[Event::UseRemediation, Event::Stop(0)],
+    );
+    let is_halting = |world: &World| {
+        let stop = world.clusters[0].object.stop();
+        stop.is_some_and(|it| it.halting_since.is_some())
+    };
+    while !is_halting(&world) {
+        play(
+            &mut world,
+            &[Event::ApplyAll, Event::Pass(1), Event::OperateAll],
+        );
+    }
+    play(&mut world, &[Event::FailOperation, run(100, 3)]);
+    let stop = world.clusters[0].object.stop().unwrap();
+    assert!(
+        matches!(&stop.problems[..], [it] if it.starts_with("m-003 has not powered off")),
+        "{stop:?}"
+    );
+    play(&mut world, &[Event::Start(0), run(30, 15)]);
+    assert!(is_ready(&world), "{}", world.recent_log());
+}
+
+#[test]
 fn the_hosts_meet_the_deadline_without_the_operator() {
     let world = world_after(
         &Setup::one_cluster(K3s, 3, 2),

@@ -2,7 +2,9 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
-use nico_api::machine_operation::{MachineOperationSpec, OperationPhase, OperationType};
+use nico_api::machine_operation::{
+    MachineOperationSpec, OperationPhase, OperationType, ShutdownStep,
+};
 use nico_api::names::MachineName;
 use nico_api::references::LocalReference;
 use nico_api::{MachineOperation, labels};
@@ -83,6 +85,9 @@ impl World {
         let machine: MachineName = operation.spec.machine_ref.name.parse().unwrap();
         let next = match operation.phase() {
             _ if operation.spec.type_.is_power() => self.switch(&operation, &machine)?,
+            _ if operation.awaits_power_off() => {
+                (!self.hosts[&machine].hangs).then_some(OperationPhase::Succeeded)
+            }
             _ if operation.spec.shutdown.is_some()
                 && operation.has_expired_permit(at(self.now)) =>
             {
@@ -177,7 +182,13 @@ impl World {
         let succeeds = match type_ {
             OperationType::DefragmentEtcd => !fails,
             OperationType::ShutDown => {
-                !fails && self.shut_down(machine, operation.spec.shutdown.as_ref().unwrap())
+                let shutdown = operation.spec.shutdown.as_ref().unwrap();
+                let has_timer = self.hosts[machine].shutdown_at.is_some();
+                if fails && has_timer && shutdown.step == ShutdownStep::Halt {
+                    self.hang(operation, machine);
+                    return Ok(None);
+                }
+                !fails && self.shut_down(machine, shutdown)
             }
             OperationType::Maintenance => {
                 self.begin_maintenance(operation, machine).map(|()| true)?

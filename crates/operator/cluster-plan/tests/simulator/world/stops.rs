@@ -51,7 +51,11 @@ impl World {
         for name in stop.hosts.keys() {
             self.steps += 1;
             self.request(&name.parse().unwrap(), OperationType::PowerOn);
-            self.operations.last_mut().unwrap().spec.halted_at = stop.stopped_at.map(Time);
+            let hangs = (self.operations.iter())
+                .any(|it| it.spec.machine_ref.name == *name && it.awaits_power_off());
+            let spec = &mut self.operations.last_mut().unwrap().spec;
+            spec.halted_at = stop.stopped_at.map(Time);
+            spec.hanging_boot_id = hangs.then(|| stop.hosts[name].clone());
         }
         self.record_stop(
             number,
@@ -73,12 +77,18 @@ impl World {
         self.add_to_timeline(&format!("{name}: {:?}", shutdown.step));
         let host = self.hosts.get_mut(name).unwrap();
         match shutdown.step {
-            ShutdownStep::Schedule => host.shutdown_at = Some(shutdown.deadline.0.as_second()),
+            ShutdownStep::Schedule => {
+                host.shutdown_at = Some(shutdown.deadline.0.as_second());
+                host.mounts = vec![ShutdownStep::ReleaseShares, ShutdownStep::ReleaseDisks];
+            }
             ShutdownStep::Cancel => {
                 host.shutdown_at = None;
                 host.up_at = host.up_at.min(self.now + 10);
             }
             _ if host.shutdown_at.is_none() => return false,
+            ShutdownStep::ReleaseShares | ShutdownStep::ReleaseDisks => {
+                host.mounts.retain(|it| *it != shutdown.step);
+            }
             ShutdownStep::StopPods => {
                 (host.up_at, host.cause) = (self.now + 1000, Cause::Environment);
             }
@@ -88,6 +98,14 @@ impl World {
             }
         }
         true
+    }
+
+    /// The host accepts the step `Halt`, and stays on.
+    pub(super) fn hang(&mut self, operation: &MachineOperation, name: &MachineName) {
+        let (host, now) = (self.hosts.get_mut(name).unwrap(), self.now);
+        (host.hangs, host.shutdown_at, host.cause) = (true, None, Cause::Environment);
+        let status = &mut self.operation(&operation.name_any()).unwrap().status;
+        status.as_mut().unwrap().powered_off_at = Some(Time(at(now)));
     }
 
     pub(super) fn run_shutdown_timers(&mut self) {

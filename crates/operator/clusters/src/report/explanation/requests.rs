@@ -60,7 +60,10 @@ pub(super) fn stop(subject: &Subject<'_>) -> Option<Notice> {
             _ => format!("the cluster is {}", reason.to_lowercase()),
         },
         cause: match ClusterReason::parse(reason)? {
-            ClusterReason::Stopped => String::new(),
+            ClusterReason::Stopped => {
+                let hanging = subject.stop()?.message.split_once(", but ");
+                hanging.map(|it| it.1.to_owned()).unwrap_or_default()
+            }
             _ => subject.stop()?.message.clone(),
         },
         machines: subject.report.members().map(|it| it.name.clone()).collect(),

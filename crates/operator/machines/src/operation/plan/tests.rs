@@ -127,6 +127,7 @@ impl Case {
         match plan(&self.observed, now) {
             Plan::Step(step) => step,
             Plan::ReadPower(_) | Plan::Switch(..) => unreachable!("`power` has its own tests"),
+            Plan::AwaitPowerOff(_) => unreachable!("`halt` has its own tests"),
             Plan::InspectHost(machine) => {
                 let host = self.host.as_ref().map_err(|cause| *cause);
                 plan_for_host(&self.observed.operation, machine, host, now)

@@ -2,7 +2,9 @@
 
 use nico_api::MachineOperation;
 use nico_api::machine_operation::OperationPhase;
-use nico_api::machine_operation::ShutdownStep::{Cancel, Halt, Schedule, StopPods};
+use nico_api::machine_operation::ShutdownStep::{
+    Cancel, Halt, ReleaseDisks, ReleaseShares, Schedule, StopPods,
+};
 
 use super::hosts::{Host, Requests};
 use super::timetable::{OWN_HOST_END, WORKER_TIMER};
@@ -53,8 +55,10 @@ fn cancel<'a>(requests: &mut Requests<'a>, host: Host<'a>) -> bool {
     }
     requests.withdraw(host, Schedule);
     // Pods that are ending get their grace period. The cancellation waits for that operation on the host.
-    if (host.operation(StopPods)).is_some_and(|it| it.phase() == OperationPhase::Pending) {
-        requests.withdraw(host, StopPods);
+    for step in [ReleaseShares, ReleaseDisks, StopPods] {
+        if (host.operation(step)).is_some_and(|it| it.phase() == OperationPhase::Pending) {
+            requests.withdraw(host, step);
+        }
     }
     let is_concerned = host.responds() || host.has_timer();
     !is_concerned || requests.request(host, Cancel, OWN_HOST_END)

@@ -8,7 +8,7 @@ use nico_api::machine_operation::{OperationPhase, Shutdown, ShutdownStep};
 use nico_api::names::MachineName;
 use nico_api::{Machine, MachineOperation, labels};
 
-use super::timetable::Percent;
+use super::timetable::{Percent, WAVES};
 use crate::action::Action;
 use crate::observed::Observed;
 use crate::plan::known::inventory::{Inventory, MachineView};
@@ -70,6 +70,23 @@ impl<'a> Host<'a> {
     pub(super) fn runs_nico(self) -> bool {
         let status = self.timer().and_then(|it| it.status.as_ref());
         status.is_some_and(|it| it.own_host)
+    }
+
+    /// Whether the host has gone silent in an earlier step. The wait for it would take the time of all others.
+    pub(super) fn is_lost_before(self, step: ShutdownStep) -> bool {
+        let waves = WAVES.iter().take_while(|wave| wave.step != step);
+        let mut earlier = waves.filter_map(|wave| self.operation(wave.step));
+        earlier.any(|operation| match operation.phase() {
+            OperationPhase::Pending => true,
+            OperationPhase::Running | OperationPhase::Failed => !self.responds(),
+            OperationPhase::Succeeded => false,
+        })
+    }
+
+    /// Whether the host was told to power off, and has not been seen to do so. NICO cannot see that of its own host.
+    pub(super) fn is_not_off(self) -> bool {
+        let halt = self.operation(ShutdownStep::Halt);
+        halt.is_some_and(MachineOperation::awaits_power_off) && !self.runs_nico()
     }
 
     /// The last message about a step.

@@ -1,15 +1,25 @@
 //! Takes the hosts down. Each wave has its share of the time, and nothing that fails or hangs holds up the next one.
 
+use std::time::Duration;
+
 use k8s_openapi::jiff::Timestamp;
+use nico_api::duration::has_elapsed;
 use nico_api::etcd_backup::Trigger;
 use nico_api::kubernetes_cluster::Stop;
 use nico_api::machine_operation::OperationPhase;
-use nico_api::machine_operation::ShutdownStep::{Cancel, Halt, Schedule};
+use nico_api::machine_operation::ShutdownStep::{
+    Cancel, Halt, ReleaseDisks, ReleaseShares, Schedule, StopPods,
+};
 
 use super::hosts::{Host, Requests, deletion};
-use super::timetable::{self, OWN_HOST_END, PREPARATION_END, WAVES, WORKER_TIMER, Wave};
+use super::timetable::{
+    self, OWN_HOST_END, POWER_OFF_END, PREPARATION_END, WAVES, WORKER_TIMER, Wave,
+};
 use crate::observed::Observed;
 use crate::plan::steps::backups;
+
+/// The time after the deadline for which the state of a host that is shutting down is current.
+const CHECK_DELAY: Duration = Duration::from_secs(15);
 
 /// Plans the next steps, and returns what the stop is doing.
 pub(super) fn advance(requests: &mut Requests<'_>) -> String {
@@ -83,7 +93,7 @@ fn run(requests: &mut Requests<'_>, wave: Wave) -> Option<&'static str> {
         _ => has_time,
     };
     let mut hosts = requests.hosts.clone();
-    hosts.retain(|host| host.role() == wave.role && host.has_timer() && takes_part(host));
+    hosts.retain(|host| wave.roles.contains(&host.role()) && host.has_timer() && takes_part(host));
     // This record ends the time in which a user can cancel the stop.
     let is_first_halt =
         wave.step == Halt && !hosts.is_empty() && requests.stop.halting_since.is_none();
@@ -92,7 +102,7 @@ fn run(requests: &mut Requests<'_>, wave: Wave) -> Option<&'static str> {
         requests.record(|stop| stop.halting_since = Some(now));
     }
     hosts.retain(|host| !requests.request(*host, wave.step, wave.kill_time()));
-    let is_awaited = has_time && !hosts.is_empty();
+    let is_awaited = has_time && hosts.iter().any(|it| !it.is_lost_before(wave.step));
     (is_first_halt || is_awaited).then_some(wave.activity)
 }
 
@@ -107,6 +117,8 @@ fn finish(requests: &mut Requests<'_>) -> &'static str {
             return ACTIVITY;
         }
         requests.request(host, Halt, OWN_HOST_END);
+    } else if requests.is_before(POWER_OFF_END) && requests.hosts.iter().any(|it| it.is_not_off()) {
+        return ACTIVITY;
     }
     let mut problems = vec![];
     if lacks_backup(requests.observed, stop) {
@@ -120,6 +132,28 @@ fn finish(requests: &mut Requests<'_>) -> &'static str {
             problems.push(format!("{name} was not shut down: {cause}"));
         }
     }
+    problems.extend(
+        requests
+            .hosts
+            .iter()
+            .flat_map(|it| problems_of(*it, stop, now)),
+    );
     requests.record(|stop| (stop.stopped_at, stop.problems) = (Some(now), problems));
     ACTIVITY
+}
+
+fn problems_of(host: Host<'_>, stop: &Stop, now: Timestamp) -> Vec<String> {
+    let name = host.name;
+    let has_failed =
+        |step: &_| (host.operation(*step)).is_some_and(|it| it.phase() == OperationPhase::Failed);
+    let failed_step = [ReleaseShares, ReleaseDisks, StopPods]
+        .into_iter()
+        .find(has_failed);
+    let unclean =
+        failed_step.map(|step| format!("{name} has not stopped cleanly: {}", host.report(step)));
+    // An operator that returns after the stop has not checked the host yet.
+    let hangs = host.is_not_off() && !has_elapsed(stop.deadline, CHECK_DELAY, now);
+    let hanging =
+        hangs.then(|| format!("{name} has not powered off, and may hang in its shutdown"));
+    unclean.into_iter().chain(hanging).collect()
 }

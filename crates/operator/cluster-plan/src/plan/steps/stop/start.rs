@@ -9,7 +9,7 @@ use nico_api::kubernetes_cluster::{Stop, StopPhase};
 use nico_api::reason::ClusterReason;
 
 use super::Progress;
-use super::hosts::deletion;
+use super::hosts::{Requests, deletion};
 use crate::action::Action;
 use crate::observed::Observed;
 use crate::plan::known::inventory::Inventory;
@@ -86,10 +86,18 @@ pub(super) fn await_beginning(
         ..stop.clone()
     };
     let record = (has_majority_booted || has_api).then_some(Action::RecordStop(Some(started)));
+    let hosts = Requests::new(inventory, stop, now).hosts;
+    let hanging = Vec::from_iter(hosts.iter().filter(|it| it.is_not_off()).map(|it| it.name));
     Progress {
         actions: Vec::from_iter(record),
         reason: ClusterReason::Stopped,
-        message: "the cluster is stopped".to_owned(),
+        message: match hanging.is_empty() {
+            true => "the cluster is stopped".to_owned(),
+            false => format!(
+                "the cluster is stopped, but {} did not power off",
+                list(&hanging)
+            ),
+        },
         ready: vec![],
     }
 }

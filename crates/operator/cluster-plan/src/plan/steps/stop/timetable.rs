@@ -2,7 +2,9 @@
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::kubernetes_cluster::Stop;
-use nico_api::machine_operation::ShutdownStep::{self, Halt, StopPods};
+use nico_api::machine_operation::ShutdownStep::{
+    self, Halt, ReleaseDisks, ReleaseShares, StopPods,
+};
 
 use crate::role::Role::{self, ControlPlane, Worker};
 
@@ -28,6 +30,9 @@ const CONTROL_PLANE_TIMER: Percent = Percent(80);
 /// The time at which the containers on NICO's own host are killed.
 pub(super) const OWN_HOST_END: Percent = Percent(90);
 
+/// The time after which a host that still runs is reported as hanging.
+pub(super) const POWER_OFF_END: Percent = Percent(97);
+
 /// The time that a host gets to kill its last containers and to report, before its wave ends.
 const REPORTING_TIME: Percent = Percent(3);
 
@@ -38,39 +43,52 @@ pub(super) fn timer(role: Role) -> Percent {
     }
 }
 
-/// One step on all hosts of one role.
+/// One step on many hosts at once.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Wave {
     pub(super) step: ShutdownStep,
-    pub(super) role: Role,
+    pub(super) roles: &'static [Role],
     /// The time at which the next wave begins at the latest.
     pub(super) end: Percent,
     pub(super) activity: &'static str,
 }
 
-/// The Pods on all hosts end before the first host does, because their volumes may be on another one.
-pub(super) const WAVES: [Wave; 4] = [
+/// Each wave ends what depends on the later ones, on whichever host those run. The server of a share may be an ordinary Pod, whose
+/// data is on a network disk.
+pub(super) const WAVES: [Wave; 6] = [
+    Wave {
+        step: ReleaseShares,
+        roles: &[Worker, ControlPlane],
+        end: Percent(35),
+        activity: "unmounting network file systems",
+    },
+    Wave {
+        step: ReleaseDisks,
+        roles: &[Worker, ControlPlane],
+        end: Percent(47),
+        activity: "unmounting network disks",
+    },
     Wave {
         step: StopPods,
-        role: Worker,
-        end: Percent(45),
+        roles: &[Worker],
+        end: Percent(55),
         activity: "ending the Pods on the workers",
     },
     Wave {
         step: StopPods,
-        role: ControlPlane,
-        end: Percent(62),
+        roles: &[ControlPlane],
+        end: Percent(64),
         activity: "ending the Pods on the control plane",
     },
     Wave {
         step: Halt,
-        role: Worker,
+        roles: &[Worker],
         end: Percent(72),
         activity: "shutting down the workers",
     },
     Wave {
         step: Halt,
-        role: ControlPlane,
+        roles: &[ControlPlane],
         end: Percent(82),
         activity: "shutting down the control plane",
     },
