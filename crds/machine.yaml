@@ -736,6 +736,10 @@ spec:
                     - Verified
                     - Revoked
                     type: string
+                  unsafeBootState:
+                    description: The setting with which a plug may stay off after its own restart.
+                    nullable: true
+                    type: string
                 required:
                 - state
                 type: object

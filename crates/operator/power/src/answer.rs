@@ -20,6 +20,22 @@ pub struct Answer {
     pub is_identified: bool,
     /// Whether the host has responded between two answers that it is off.
     pub is_contradicted: bool,
+    /// What the plugs do after their own restart.
+    #[doc(hidden)]
+    pub boot_state: BootState,
+}
+
+/// What plugs do after their own restart.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum BootState {
+    /// They supply power, or do not tell.
+    NoneUnsafe,
+    /// They were not asked, or have not answered.
+    #[default]
+    Unread,
+    /// One may stay off, because of this setting.
+    Unsafe(String),
 }
 
 /// The state of a machine's outlets.
@@ -120,6 +136,11 @@ impl Answer {
                 PowerTrust::Unverified
             },
             own_host: before.own_host,
+            unsafe_boot_state: match &self.boot_state {
+                BootState::NoneUnsafe => None,
+                BootState::Unread => before.unsafe_boot_state,
+                BootState::Unsafe(setting) => Some(setting.clone()),
+            },
         }
     }
 }

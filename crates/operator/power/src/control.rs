@@ -16,7 +16,7 @@ use nico_ssh::Access;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
-use crate::answer::{Answer, Supply};
+use crate::answer::{Answer, BootState, Supply};
 use crate::device::{Device, Identification};
 use crate::error::Error;
 use crate::host;
@@ -60,6 +60,16 @@ pub(crate) fn key(machine: &impl ResourceExt) -> String {
 }
 
 impl Reading {
+    pub(crate) async fn boot_state(&self) -> BootState {
+        let mut worst = BootState::NoneUnsafe;
+        for outlet in &self.outlets {
+            if let Device::Plug(web, plug) = &outlet.device {
+                worst = worst.max(crate::boot_state::read(web, plug).await);
+            }
+        }
+        worst
+    }
+
     /// Switches the power, and waits for the new state.
     ///
     /// # Errors
@@ -91,7 +101,7 @@ pub(crate) fn answer(reading: &Result<Reading, Error>) -> Answer {
                 .outlets
                 .iter()
                 .all(|it| it.is_identified == Ok(true)),
-            is_contradicted: false,
+            ..Answer::default()
         },
     }
 }

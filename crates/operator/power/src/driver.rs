@@ -39,7 +39,11 @@ impl PowerControl {
     }
 
     /// Returns the delay before the next round.
-    pub(crate) async fn round(&self, machine: Machine) -> kube::Result<Duration> {
+    pub(crate) async fn round(
+        &self,
+        machine: Machine,
+        reads_settings: bool,
+    ) -> kube::Result<Duration> {
         let switch = Switch::of(&machine).filter(|it| it.stage != Stage::Done);
         // The host comes first, so that the device's ID is fresh when it is switched.
         let boot_id = match &switch {
@@ -48,6 +52,13 @@ impl PowerControl {
         };
         let reading = self.read(&machine).await;
         let mut current = answer(&reading);
+        // A warning ends soon after its setting is corrected.
+        let has_warning = machine
+            .power()
+            .is_some_and(|it| it.unsafe_boot_state.is_some());
+        if let (Ok(reading), None, true) = (&reading, &switch, reads_settings || has_warning) {
+            current.boot_state = Box::pin(reading.boot_state()).await;
+        }
         let was_off = machine.power_state() == PowerState::PoweredOff;
         let is_off = current.supply == Some(Supply::Off) && current.problem.is_none();
         if is_off && (!was_off || machine.responds()) && self.runs_while_off(&machine).await {

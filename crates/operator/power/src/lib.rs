@@ -7,8 +7,10 @@
 //! - `web`: HTTP with authentication; `pin`: the pinned certificate
 
 pub mod answer;
+mod boot_state;
 mod control;
 mod device;
+mod digest;
 mod driver;
 mod error;
 #[cfg(test)]

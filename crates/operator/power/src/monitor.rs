@@ -19,6 +19,9 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::control::{PowerControl, key};
 use crate::driver::WHILE_SWITCHING;
 
+/// A plug is asked for its settings about every ten minutes, and when its Machine changes.
+const ROUNDS_PER_SETTINGS: u64 = 20;
+
 impl PowerControl {
     /// Runs until the context is shut down.
     pub async fn monitor(&self) {
@@ -83,8 +86,11 @@ impl PowerControl {
     }
 
     async fn follow(self, machines: Api<Machine>, name: String, wake: Arc<Notify>) {
+        let mut rounds = 0;
         loop {
-            let round = Box::pin(async { self.round(machines.get(&name).await?).await });
+            let reads_settings = rounds % ROUNDS_PER_SETTINGS == 0;
+            let round =
+                Box::pin(async { self.round(machines.get(&name).await?, reads_settings).await });
             let delay = self
                 .context
                 .fence
@@ -92,8 +98,8 @@ impl PowerControl {
                 .await
                 .and_then(Result::ok);
             tokio::select! {
-                () = clock::sleep(delay.unwrap_or(WHILE_SWITCHING)) => {}
-                () = wake.notified() => {}
+                () = clock::sleep(delay.unwrap_or(WHILE_SWITCHING)) => rounds += 1,
+                () = wake.notified() => rounds = 0,
             }
         }
     }

@@ -51,10 +51,7 @@ pub(crate) async fn id(web: &Web, plug: &Plug) -> Result<Option<String>, Error> 
         )
     } else if let Some((url, field)) = known_id(&plug.state_url) {
         // Another device may only have a similar URL.
-        match call(web, plug, "GET", &url, None).await? {
-            response if is_busy(&response) => return succeeded(response).map(|_| None),
-            response => extract(response.body(), Some(field)),
-        }
+        read_field(web, plug, &url, field).await?
     } else {
         None
     };
@@ -73,15 +70,30 @@ fn known_id(state_url: &str) -> Option<(String, &'static str)> {
     {
         return Some((format!("{base}/shelly"), "mac"));
     }
+    Some((with_command(state_url, "Status%205")?, "StatusNET.Mac"))
+}
+
+/// The URL of another command for a Tasmota plug.
+pub(crate) fn with_command(state_url: &str, command: &str) -> Option<String> {
     let (base, query) = state_url.split_once("/cm?")?;
-    let query = query
-        .split('&')
-        .filter(|it| !it.starts_with("cmnd="))
-        .chain(["cmnd=Status%205"]);
-    Some((
-        format!("{base}/cm?{}", Vec::from_iter(query).join("&")),
-        "StatusNET.Mac",
+    let kept = query.split('&').filter(|it| !it.starts_with("cmnd="));
+    Some(format!(
+        "{base}/cm?{}cmnd={command}",
+        String::from_iter(kept.flat_map(|it| [it, "&"]))
     ))
+}
+
+/// A field at a URL that the plug may not have.
+pub(crate) async fn read_field(
+    web: &Web,
+    plug: &Plug,
+    url: &str,
+    field: &str,
+) -> Result<Option<String>, Error> {
+    match call(web, plug, "GET", url, None).await? {
+        response if is_busy(&response) => succeeded(response).map(|_| None),
+        response => Ok(extract(response.body(), Some(field))),
+    }
 }
 
 fn extract(body: &[u8], field: Option<&str>) -> Option<String> {

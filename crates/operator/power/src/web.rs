@@ -7,8 +7,9 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use http::header::{AUTHORIZATION, WWW_AUTHENTICATE};
 use http::{Request, Response};
 
+use crate::digest::Challenge;
 use crate::error::Error;
-use crate::pin::{Pin, sha256};
+use crate::pin::Pin;
 
 /// Parts of the errors by which rustls reports ciphers, keys or certificates that it does not support.
 const OLD_TLS: [&str; 5] = [
@@ -57,27 +58,30 @@ impl Web {
         request: http::Result<Request<String>>,
     ) -> Result<Response<Vec<u8>>, Error> {
         let request = valid(request)?;
-        let response = self.exchange(request.clone(), None).await?;
-        let challenge = response
-            .headers()
-            .get(WWW_AUTHENTICATE)
-            .and_then(|it| it.to_str().ok());
-        let Some(challenge) = challenge
-            .filter(|_| response.status() == 401 && !request.headers().contains_key(AUTHORIZATION))
-        else {
+        let mut response = self.exchange(request.clone(), None).await?;
+        if request.headers().contains_key(AUTHORIZATION) {
             return accepted(response);
-        };
+        }
         let target = request.uri().path_and_query().map_or("/", |it| it.as_str());
-        let authorization = match challenge.strip_prefix("Digest ") {
-            Some(fields) => digest(
-                &self.credentials,
-                fields,
-                (request.method().as_str(), target),
-                &rand::random::<u32>().to_string(),
-            )?,
-            None => self.basic(),
-        };
-        accepted(self.exchange(request, Some(authorization)).await?)
+        for is_repeated in [false, true] {
+            let headers = response.headers().get_all(WWW_AUTHENTICATE).iter();
+            let headers = Vec::from_iter(headers.filter_map(|it| it.to_str().ok()));
+            if response.status() != 401 || headers.is_empty() {
+                break;
+            }
+            // Only a nonce that has expired is worth another attempt. Any other refusal may count as a failed login.
+            let authorization = match Challenge::among(&headers)? {
+                Some(challenge) if !is_repeated || challenge.is_stale() => challenge.answer(
+                    (&self.credentials.username, &self.credentials.password),
+                    (request.method().as_str(), target, request.body()),
+                    &format!("{:032x}", rand::random::<u128>()),
+                ),
+                None if !is_repeated => self.basic(),
+                _ => break,
+            };
+            response = self.exchange(request.clone(), Some(authorization)).await?;
+        }
+        accepted(response)
     }
 
     fn basic(&self) -> String {
@@ -120,78 +124,5 @@ fn accepted(response: Response<Vec<u8>>) -> Result<Response<Vec<u8>>, Error> {
         Err(Error::Rejected)
     } else {
         Ok(response)
-    }
-}
-
-/// Answers a challenge of RFC 7616, which Shelly uses from its second generation on.
-fn digest(
-    credentials: &Credentials,
-    challenge: &str,
-    (method, target): (&str, &str),
-    cnonce: &str,
-) -> Result<String, Error> {
-    let fields = challenge
-        .split(',')
-        .filter_map(|it| it.trim().split_once('='));
-    let field = |name| {
-        fields
-            .clone()
-            .find(|it| it.0 == name)
-            .map(|it| it.1.trim_matches('"'))
-    };
-    let (Some("SHA-256"), Some(realm), Some(nonce)) =
-        (field("algorithm"), field("realm"), field("nonce"))
-    else {
-        return Err("digest authentication is supported only with SHA-256".into());
-    };
-    let Credentials {
-        username, password, ..
-    } = credentials;
-    let [user, request] = [
-        format!("{username}:{realm}:{password}"),
-        format!("{method}:{target}"),
-    ]
-    .map(sha256);
-    let response = sha256(format!("{user}:{nonce}:00000001:{cnonce}:auth:{request}"));
-    let quoted = [
-        ("username", &**username),
-        ("realm", realm),
-        ("nonce", nonce),
-        ("uri", target),
-        ("cnonce", cnonce),
-        ("response", &response),
-    ];
-    let quoted = quoted
-        .into_iter()
-        .chain(field("opaque").map(|it| ("opaque", it)));
-    let start = "Digest algorithm=SHA-256, qop=auth, nc=00000001".to_owned();
-    Ok(quoted.fold(start, |text, (name, value)| {
-        format!("{text}, {name}={value:?}")
-    }))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_digest_is_that_of_the_example_in_its_rfc() {
-        let credentials = Credentials {
-            username: "Mufasa".to_owned(),
-            password: "Circle of Life".to_owned(),
-            ..Credentials::default()
-        };
-        let challenge = r#"realm="http-auth@example.org", algorithm=SHA-256, nonce="7ypf/xlj9XXwfDPEoM4URrv/xwf94BcCAzFZH4GiTo0v""#;
-        let answer = digest(
-            &credentials,
-            challenge,
-            ("GET", "/dir/index.html"),
-            "f2/wE4q74E6zIJEtWaHKaf5wv/H5QzzpXusqGemxURZJ",
-        )
-        .unwrap();
-        assert!(
-            answer.contains("753927fa0e85d155564e2e272a28d1802ca10daf4496794697cf8db5856cb6c1"),
-            "{answer}"
-        );
     }
 }

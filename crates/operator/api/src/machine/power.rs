@@ -220,6 +220,9 @@ pub struct PowerStatus {
     /// Whether NICO itself runs on the machine, and so never cuts its power.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub own_host: bool,
+    /// The setting with which a plug may stay off after its own restart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unsafe_boot_state: Option<String>,
 }
 
 /// The evidence that a device belongs to its machine.

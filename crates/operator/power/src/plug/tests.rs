@@ -1,8 +1,12 @@
 //! Runs the recipes of the manual against the requests and answers that each vendor documents.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use http::request::Parts;
 
 use super::*;
+use crate::answer::BootState;
 use crate::fake::{Answer, serve, web};
 
 const MANUAL: &str = include_str!("../../../../../docs/guide/power-devices.md");
@@ -112,4 +116,79 @@ async fn a_request_that_a_busy_plug_refuses_is_repeated() {
     let url =
         serve(move |request, body| first.take().unwrap_or(answer(request, &body, &mut true))).await;
     assert_eq!(is_on(&web(), &recipe("Shelly", &url)).await, Ok(true));
+}
+
+#[tokio::test]
+async fn a_stale_nonce_is_replaced_and_a_wrong_password_is_tried_once() {
+    for (second, expected, requests) in [
+        ("Digest realm=a, nonce=new, stale=TRUE", Ok(true), 3),
+        ("Digest realm=a, nonce=new", Err(Error::Rejected), 2),
+    ] {
+        let count = Arc::new(AtomicUsize::new(0));
+        let counted = Arc::clone(&count);
+        let url = serve(move |request, _| {
+            counted.fetch_add(1, Ordering::SeqCst);
+            let challenge = match request
+                .headers
+                .get("authorization")
+                .map(|it| it.to_str().unwrap())
+            {
+                None => "Digest realm=a, nonce=old",
+                Some(answer) if answer.contains("nonce=\"old\"") => second,
+                Some(_) => return (200, None, json!({"state": "ON"})),
+            };
+            (401, Some(("www-authenticate", challenge)), Value::Null)
+        })
+        .await;
+        assert_eq!(is_on(&web(), &recipe("ESPHome", &url)).await, expected);
+        assert_eq!(count.load(Ordering::SeqCst), requests);
+    }
+}
+
+#[tokio::test]
+async fn a_plug_that_stays_off_after_its_restart_is_found() {
+    let (first, second) = ("/settings/relay/0", "/rpc/Switch.GetConfig?id=0");
+    for (name, path, settings, is_unsafe) in [
+        ("Shelly", first, json!({"default_state": "off"}), true),
+        ("Shelly", first, json!({"default_state": "last"}), false),
+        (
+            "Shelly",
+            second,
+            json!({"initial_state": "match_input"}),
+            true,
+        ),
+        (
+            "Shelly",
+            second,
+            json!({"initial_state": "restore_last"}),
+            false,
+        ),
+        (
+            "Tasmota",
+            "cmnd=PowerOnState",
+            json!({"PowerOnState": 0}),
+            true,
+        ),
+        (
+            "Tasmota",
+            "cmnd=PowerOnState",
+            json!({"PowerOnState": 3}),
+            false,
+        ),
+        ("ESPHome", "", json!({"PowerOnState": 0}), false),
+    ] {
+        let url = serve(
+            move |request, _| match request.uri.to_string().ends_with(path) {
+                true => (200, None, settings.clone()),
+                false => (404, None, Value::Null),
+            },
+        )
+        .await;
+        let state = crate::boot_state::read(&web(), &recipe(name, &url)).await;
+        assert_eq!(
+            state != BootState::NoneUnsafe,
+            is_unsafe,
+            "{name} {path}: {state:?}"
+        );
+    }
 }

@@ -49,9 +49,36 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
         it.namespace().as_ref() == Some(&report.namespace)
             && Record::returned_to(it).as_ref() == Some(&report.name)
     });
+    let unsafe_plugs = report.members().filter_map(|member| {
+        let machine = machines.get(&report.namespace, &member.name)?;
+        Some((
+            machine.power()?.unsafe_boot_state.as_ref()?,
+            member.name.clone(),
+        ))
+    });
+    let mut unsafe_plugs = Vec::from_iter(unsafe_plugs);
+    unsafe_plugs.sort();
     groups
+        .chain(
+            unsafe_plugs
+                .chunk_by(|one, other| one.0 == other.0)
+                .map(unsafe_boot_state),
+        )
         .chain(returned.map(|it| replaced(subject, &it.name_any())))
         .collect()
+}
+
+fn unsafe_boot_state(plugs: &[(&String, String)]) -> Notice {
+    let machines = Vec::from_iter(plugs.iter().map(|it| it.1.clone()));
+    Notice {
+        level: Level::Warning,
+        reason: "PlugBootStateUnsafe".to_owned(),
+        what: format!("the plug of {} may stay off after its own restart", listed(&machines)),
+        cause: printable(plugs[0].0),
+        next_step: "Change that setting on the plug. Otherwise the machine does not return after an outage.".to_owned(),
+        machines,
+        ..Notice::default()
+    }
 }
 
 /// A device that only a user switches may be unverified or out of order, until its host is down.
