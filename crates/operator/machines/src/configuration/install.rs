@@ -13,6 +13,7 @@
 pub(super) mod disks;
 pub(super) mod layout;
 pub(super) mod occupied;
+pub(super) mod prerequisites;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
@@ -72,6 +73,34 @@ pub(super) enum Refusal {
     NoSuchDisk {
         /// The path in the disk layout.
         device: String,
+    },
+    /// disko would ask a person for a key.
+    #[error(
+        "the disk layout asks for a passphrase, which nobody can type during the installation; \
+         set passwordFile or keylocation, and put that file on the installer; no disk was touched"
+    )]
+    AsksForKey,
+    /// disko would read a key from a file that the installer lacks.
+    #[error(
+        "the disk layout reads a key from {path}, which the installer would not have; boot the \
+         machine from a NixOS installer, and put the key there; no disk was touched"
+    )]
+    MissingKey {
+        /// The path in the disk layout.
+        path: String,
+    },
+    /// The partitions do not fit on their disk.
+    #[error(
+        "{device} has {mebibytes} MiB, but its partitions need {needed} MiB; correct their sizes \
+         in the flake; no disk was touched"
+    )]
+    DiskTooSmall {
+        /// The path in the disk layout.
+        device: String,
+        /// The size of the disk.
+        mebibytes: u64,
+        /// The sum of the fixed sizes, in MiB.
+        needed: u64,
     },
     /// A disk that is not part of the layout has a partition with one of the layout's labels.
     #[error(

@@ -173,6 +173,13 @@ impl Run<'_> {
         let mut summary = install::preflight(machine, &facts)?;
         let seen = inspect_disks(&session, layout).await?;
         install::layout::check(layout, Facts::new(Some(&facts)), &seen)?;
+        let script = install::prerequisites::script(layout);
+        let output = session
+            .run_as_root("sh -s", script.as_bytes(), COMMAND_TIMEOUT)
+            .await
+            .map_err(|error| StepError::Preflight(error.to_string()))?;
+        let output = String::from_utf8_lossy(&output.stdout);
+        install::prerequisites::check(layout, Facts::new(Some(&facts)), &output)?;
         if let Some(uninspected) = seen.uninspected() {
             summary = format!("{summary}; not inspected: {uninspected}");
         }

@@ -20,6 +20,38 @@ pub struct Layout {
     pub substituters: Vec<String>,
     /// The value of `nix.settings.trusted-public-keys`.
     pub trusted_public_keys: Vec<String>,
+    /// The files from which disko reads keys, except those that the layout brings along. `prompt` stands for a person.
+    #[doc(hidden)]
+    pub keys: Vec<String>,
+    /// The sizes of the partitions on each disk.
+    #[doc(hidden)]
+    pub sizes: Vec<Sizes>,
+}
+
+/// The sizes of the partitions on a disk, as disko has them.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+pub struct Sizes {
+    pub(crate) device: String,
+    partitions: Vec<String>,
+}
+
+impl Sizes {
+    /// The bytes that the partitions with a fixed size need.
+    pub(crate) fn bytes(&self) -> u64 {
+        let bytes = |size: &String| {
+            let (number, unit) = size.split_at_checked(size.len().checked_sub(1)?)?;
+            let exponent = u32::try_from("KMGTP".find(unit)?).ok()? + 1;
+            number
+                .parse::<u64>()
+                .ok()?
+                .checked_mul(1024_u64.pow(exponent))
+        };
+        self.partitions
+            .iter()
+            .filter_map(bytes)
+            .fold(0, u64::saturating_add)
+    }
 }
 
 impl Layout {
