@@ -46,5 +46,5 @@ in
     }
   ];
 
-  system.stateVersion = lib.mkDefault "26.05";
+  system.stateVersion = lib.mkDefault "26.11";
 }

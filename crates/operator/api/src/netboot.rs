@@ -88,9 +88,20 @@ impl Boot {
     }
 }
 
+/// The NixOS release of new flakes and of the installer. A test compares `examples/flake` and the manual with it.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! nixos_release {
+    () => {
+        "26.11"
+    };
+}
+
 /// The URL of the installer for an architecture. It is replaced from time to time, so it has no fixed hash.
 pub fn installer_url(architecture: &str) -> String {
-    const RELEASE: &str =
-        "https://github.com/nix-community/nixos-images/releases/download/nixos-26.05";
+    const RELEASE: &str = concat!(
+        "https://github.com/nix-community/nixos-images/releases/download/nixos-",
+        nixos_release!()
+    );
     format!("{RELEASE}/nixos-kexec-installer-noninteractive-{architecture}-linux.tar.gz")
 }

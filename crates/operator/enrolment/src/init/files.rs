@@ -17,7 +17,7 @@ use crate::error::Error;
 use crate::fleet::Fleet;
 
 /// The flake reference of the `nixpkgs` input in `examples/flake`.
-pub const NIXPKGS: &str = "github:NixOS/nixpkgs/nixos-26.05";
+pub const NIXPKGS: &str = concat!("github:NixOS/nixpkgs/nixos-", nico_api::nixos_release!());
 
 /// The flake reference of the `disko` input in `examples/flake`.
 pub const DISKO: &str = "github:nix-community/disko";

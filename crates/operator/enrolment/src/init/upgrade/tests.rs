@@ -1,5 +1,6 @@
 use std::os::unix::fs::{PermissionsExt, symlink};
 
+use nico_api::nixos_release;
 use tempfile::TempDir;
 
 use super::*;
@@ -50,10 +51,23 @@ fn upgraded(files: &Files) -> Files {
     files
 }
 
+fn release_of(files: &Files) -> String {
+    files["flake.nix"].split_once("nixpkgs/nixos-").unwrap().1[..5].to_owned()
+}
+
+/// An upgrade keeps the NixOS release of the files.
+fn with_current_release(files: &Files) -> Files {
+    let release = release_of(files);
+    let replace =
+        |(path, text): (&String, &String)| (path.clone(), text.replace(&release, nixos_release!()));
+    files.iter().map(replace).collect()
+}
+
 /// The edits that the guides describe, and other common ones.
 fn customize(files: &mut Files) {
+    let release = release_of(files);
     for (path, old, new) in [
-        ("flake.nix", "nixos-26.05", "nixos-unstable"),
+        ("flake.nix", &*release, "unstable"),
         (
             "flake.nix",
             "  inputs = {\n",
@@ -85,7 +99,7 @@ fn customize(files: &mut Files) {
             "useDHCP = lib.mkDefault true",
             "useDHCP = false",
         ),
-        ("modules/base.nix", "\"26.05\"", "\"25.11\""),
+        ("modules/base.nix", &release, "25.11"),
         ("modules/disk.nix", "\"1G\"", "\"2G\""),
     ] {
         edit(files, path, old, new);
@@ -98,13 +112,14 @@ fn every_version_becomes_the_current_one() {
         let plain = version(number);
         let stamp = |(path, text): (&String, &String)| (path.clone(), stamped(text, path, number));
         for files in [plain.iter().map(stamp).collect(), plain.clone()] {
-            let is_current = plain.iter().all(|(path, text)| {
+            let is_current = with_current_release(&plain).iter().all(|(path, text)| {
                 path == "README.md" || VERSIONS.last().unwrap().get(path) == Some(text)
             });
             assert_eq!(plan_of(&files).is_outdated, !is_current, "{number}");
             let mut files = upgraded(&files);
             assert_eq!(files.remove("hosts/default.nix").is_some(), number == 1);
-            assert_eq!(files, current(), "{number}");
+            assert_eq!(release_of(&files), release_of(&plain));
+            assert_eq!(with_current_release(&files), current(), "{number}");
         }
     }
 }
@@ -212,7 +227,7 @@ fn deleted_files_stay_deleted_and_renamed_files_are_upgraded() {
     let (mut files, mut expected) = (version(4), current());
     reorganize(&mut files);
     reorganize(&mut expected);
-    assert_eq!(upgraded(&files), expected);
+    assert_eq!(with_current_release(&upgraded(&files)), expected);
     assert_eq!(
         plan_of(&files).notes,
         [
@@ -255,10 +270,20 @@ fn an_interrupted_or_partly_reverted_upgrade_is_completed() {
 }
 
 #[test]
+fn the_example_and_the_manual_name_the_current_nixos_release() {
+    let files = version(VERSIONS.len());
+    let manual = include_str!("../../../../../../docs/guide/machines.md");
+    assert!(
+        files["flake.nix"].contains(crate::init::NIXPKGS) && manual.contains(crate::init::NIXPKGS)
+    );
+    assert!(files["modules/base.nix"].contains(concat!("mkDefault \"", nixos_release!())));
+}
+
+#[test]
 fn a_later_version_keeps_the_nixos_release_and_removes_only_unedited_files() {
     let mut next = version(VERSIONS.len());
-    edit(&mut next, "flake.nix", "nixos-26.05", "nixos-99.11");
-    edit(&mut next, "modules/base.nix", "\"26.05\"", "\"99.11\"");
+    edit(&mut next, "flake.nix", nixos_release!(), "99.11");
+    edit(&mut next, "modules/base.nix", nixos_release!(), "99.11");
     next.retain(|path, _| path != "modules/empty.nix" && path != "modules/disk.nix");
     let versions = [&VERSIONS[..], &[next]].concat();
     let mut files = current();
@@ -313,7 +338,7 @@ fn the_flake_is_found_from_above_and_below_and_keeps_links_and_permissions() {
     assert!(outdated(&flake).is_some());
 
     Upgrade::find(&root).unwrap().apply().unwrap();
-    assert_eq!(read(&flake).unwrap(), current());
+    assert_eq!(with_current_release(&read(&flake).unwrap()), current());
     assert_eq!(outdated(&flake), None);
     assert!(module.is_symlink());
     assert_eq!(
