@@ -1704,6 +1704,26 @@ spec:
                       description: The commit that introduced these systems. Absent if that is `commit`.
                       nullable: true
                       type: string
+                    irreversible:
+                      description: >-
+                        Set once the deployment has made a change on the control plane that cannot be
+                        rolled back.
+                      nullable: true
+                      properties:
+                        backup:
+                          description: Name of the last EtcdBackup from before the change. Absent if there is none.
+                          nullable: true
+                          type: string
+                        cause:
+                          description: The reason.
+                          enum:
+                          - MinorVersion
+                          - Setting
+                          - EtcdUpgraded
+                          type: string
+                      required:
+                      - cause
+                      type: object
                     kubernetesVersion:
                       description: >-
                         Highest Kubernetes version on the control plane nodes when the deployment

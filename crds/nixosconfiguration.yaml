@@ -585,6 +585,13 @@ spec:
                       - summary
                       type: object
                     type: array
+                  startupFiles:
+                    description: >-
+                      The changed files that Kubernetes reads only when it starts. It restarts for
+                      them in the node's turn.
+                    items:
+                      type: string
+                    type: array
                   systemPath:
                     description: Nix store path of the system.
                     type: string
@@ -708,6 +715,13 @@ spec:
                       required:
                       - summary
                       type: object
+                    type: array
+                  startupFiles:
+                    description: >-
+                      The changed files that Kubernetes reads only when it starts. It restarts for
+                      them in the node's turn.
+                    items:
+                      type: string
                     type: array
                   systemPath:
                     description: Nix store path of the system.

@@ -2202,6 +2202,26 @@ spec:
                       description: The commit that introduced these systems. Absent if that is `commit`.
                       nullable: true
                       type: string
+                    irreversible:
+                      description: >-
+                        Set once the deployment has made a change on the control plane that cannot be
+                        rolled back.
+                      nullable: true
+                      properties:
+                        backup:
+                          description: Name of the last EtcdBackup from before the change. Absent if there is none.
+                          nullable: true
+                          type: string
+                        cause:
+                          description: The reason.
+                          enum:
+                          - MinorVersion
+                          - Setting
+                          - EtcdUpgraded
+                          type: string
+                      required:
+                      - cause
+                      type: object
                     kubernetesVersion:
                       description: >-
                         Highest Kubernetes version on the control plane nodes when the deployment
@@ -3486,6 +3506,10 @@ spec:
                     - Verified
                     - Revoked
                     type: string
+                  unsafeBootState:
+                    description: The setting with which a plug may stay off after its own restart.
+                    nullable: true
+                    type: string
                 required:
                 - state
                 type: object
@@ -3582,6 +3606,13 @@ spec:
                 format: date-time
                 nullable: true
                 type: string
+              hangingBootId:
+                description: |-
+                  With `haltedAt`: the ID of the boot in which the host hangs instead of powering off. Its power is then cycled also through
+                  a BMC.
+                maxLength: 64
+                nullable: true
+                type: string
               immediate:
                 description: "For `PowerOff` and `PowerCycle`: whether the power is cut without shutting the host down first."
                 type: boolean
@@ -3650,6 +3681,8 @@ spec:
                     - StopPods
                     - Halt
                     - Cancel
+                    - ReleaseShares
+                    - ReleaseDisks
                     type: string
                 required:
                 - deadline
@@ -4384,6 +4417,13 @@ spec:
                       - summary
                       type: object
                     type: array
+                  startupFiles:
+                    description: >-
+                      The changed files that Kubernetes reads only when it starts. It restarts for
+                      them in the node's turn.
+                    items:
+                      type: string
+                    type: array
                   systemPath:
                     description: Nix store path of the system.
                     type: string
@@ -4507,6 +4547,13 @@ spec:
                       required:
                       - summary
                       type: object
+                    type: array
+                  startupFiles:
+                    description: >-
+                      The changed files that Kubernetes reads only when it starts. It restarts for
+                      them in the node's turn.
+                    items:
+                      type: string
                     type: array
                   systemPath:
                     description: Nix store path of the system.

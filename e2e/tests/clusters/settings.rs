@@ -1,8 +1,11 @@
-//! Commits that change a setting of the whole cluster.
+//! Commits that change a setting of the whole cluster, or what it has stored.
+
+use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use nico_api::etcd_backup::Trigger;
 use nico_api::kubernetes_cluster::Phase;
+use nico_sandbox::tools::{find, skip};
 
 use crate::clusters::recovery::backups::good_backups;
 use crate::clusters::recovery::cluster::{Cluster, Kind};
@@ -23,6 +26,69 @@ async fn a_critical_setting_is_held_and_backed_up_and_not_rolled_back() -> Resul
         ensure!(!encrypts(), "the host was rolled back");
         ensure!(good_backups(cluster).await?.iter().any(|it| it.spec.trigger == Trigger::Upgrade));
         Ok(())
+    })
+    .await
+}
+
+const MANIFEST: &str = "/var/lib/rancher/k3s/server/manifests/app.yaml";
+
+/// The only change is a drop-in with a typo, and a manifest that is linked as NixOS does it.
+async fn a_file_acts_and_is_undone_in_its_turn(cluster: &Cluster<'_>) -> Result<()> {
+    let link =
+        format!("mkdir -p $(dirname {MANIFEST}) && ln -s $(readlink -f /etc/hostname) {MANIFEST}");
+    cluster.on("cp-01", &link)?;
+    let files = format!(
+        r#"etc."rancher/k3s/config.yaml.d/own.yaml" = "debug: [";
+        etc."tmpfiles.d/10-k3s.conf" = "L+ {MANIFEST} - - - - /nix/store/app";
+        units."#
+    );
+    cluster.edit("k3s.nix", "units.", &files).await?;
+    cluster.wait_for_notice("which was rolled back").await?;
+    cluster.on(
+        "cp-01",
+        &format!("systemctl is-active k3s && [ ! -L {MANIFEST} ]"),
+    )?;
+    cluster.write("cp-01", "rolled-back").await
+}
+
+/// The commit brings the next minor version of etcd, and fails after that has started.
+async fn an_upgrade_of_etcd_stays(cluster: &mut Cluster<'_>, newer_etcd: &Path) -> Result<()> {
+    std::fs::copy(newer_etcd, cluster.host("cp-01")?.disk().join("var/etcd"))?;
+    let repository = cluster.lab.stack.sandbox().repository();
+    let text = repository.read("k3s.nix")?.replace("debug: [", "");
+    let text = text.replace("PATH=", "PATH=/var:");
+    repository.write("k3s.nix", &text)?;
+    let late_failure = r#"units."late.service" = { wantedBy = [ "multi-user.target" ];
+        text = "[Unit]\nAfter=k3s.service\n[Service]\nType=oneshot\nExecStart=/bin/sh -c 'until grep -q clusterVersion3.5 /var/lib/rancher/k3s/server/db/etcd/member/snap/db; do sleep 0.2; done; false'"; }; units."#;
+    cluster.edit("k3s.nix", "units.", late_failure).await?;
+    cluster
+        .wait_for_notice("because etcd has upgraded its data")
+        .await?;
+    cluster.write("cp-01", "upgraded").await?;
+    cluster.on(
+        "cp-01",
+        "grep PATH=/var: /nix/var/nix/profiles/system/units/k3s.service",
+    )?;
+    let refusal = "the backup from before the change is home-";
+    cluster
+        .is_refused(&["rollback", "home", "--yes"], refusal)
+        .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_commit_is_undone_unless_it_has_upgraded_etcd() -> Result<()> {
+    // Debian 12 has etcd 3.4, and `scripts/test` unpacks 3.5 beside its `etcdutl`.
+    let newer_etcd = find("etcdutl").map(|it| it.with_file_name("etcd"));
+    let Some(newer_etcd) =
+        newer_etcd.filter(|it| it.is_file() && Some(it) != find("etcd").as_ref())
+    else {
+        skip("this test needs two minor versions of etcd");
+        return Ok(());
+    };
+    Cluster::run(Kind::SingleK3s, &[], async |cluster| {
+        cluster.nico(&["etcd", "backup", "home"]).await?;
+        a_file_acts_and_is_undone_in_its_turn(cluster).await?;
+        an_upgrade_of_etcd_stays(cluster, &newer_etcd).await
     })
     .await
 }

@@ -64,15 +64,10 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let mut proposal = rollback::propose(&cluster, arguments.to.as_deref())
         .map_err(|cause| anyhow!("cannot roll back {name}: {cause}"))?;
     proposal.rollback.allow_downgrade = arguments.allow_downgrade;
-    if let Some((from, to)) = proposal
-        .downgrade
-        .as_ref()
-        .filter(|_| !arguments.allow_downgrade)
-    {
+    let danger = proposal.danger(&cluster);
+    if let Some(danger) = danger.filter(|_| !arguments.allow_downgrade) {
         bail!(
-            "cannot roll back {name}: commit {} would downgrade Kubernetes from {from} to {to}, which may corrupt \
-             etcd's data; push a fix instead, or run `nico etcd backup {name}` and add --allow-downgrade",
-            short(proposal.target.name())
+            "cannot roll back {name}: {danger}; push a fix instead, or run `nico etcd backup {name}` and add --allow-downgrade"
         );
     }
     let consequences = consequences(&management, &cluster, &proposal);
@@ -121,6 +116,9 @@ fn consequences(
         lines.push(format!(
             "Warning: Kubernetes is downgraded from {from} to {to}."
         ));
+    }
+    if let Some(change) = proposal.irreversible(cluster) {
+        lines.push(format!("Warning: {}; {}.", change.why(), change.way_back()));
     }
     if cluster.is_paused() {
         lines.push(format!(

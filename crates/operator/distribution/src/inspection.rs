@@ -40,6 +40,9 @@ pub struct Inspection {
     /// The join token of a k3s or RKE2 cluster: according to etcd if the host's member runs, and otherwise the one
     /// with which the server last worked.
     pub token: Option<TokenId>,
+    /// The major and minor version of the data of the host's etcd member, unless no rollback could replace that etcd.
+    #[doc(hidden)]
+    pub etcd_version: Option<(u32, u32)>,
 }
 
 /// The state of the systemd service that runs Kubernetes on a host.
@@ -150,6 +153,11 @@ impl Inspection {
             version: line(output, "version", |version, _| Some(version.to_owned())).ok(),
             has_hooks: flag(output, "hooks"),
             token: line(output, "token-id", |id, _| Some(TokenId(id.to_owned()))).ok(),
+            etcd_version: line(output, "etcd-version", |version, _| {
+                let (major, minor) = version.split_once('.')?;
+                major.parse().ok().zip(minor.parse().ok())
+            })
+            .ok(),
             volumes: (output.lines().filter_map(|it| it.strip_prefix("volume: ")))
                 .map(str::to_owned)
                 .collect(),

@@ -228,6 +228,10 @@ impl<'a> Machine<'a> {
                         (Ok(old), Role::ControlPlane) => settings::changes(&old.texts, &new.texts),
                         _ => vec![],
                     },
+                    startup_files: (old
+                        .ok()
+                        .and_then(|old| settings::restart(&old.texts, &new.texts)))
+                    .map_or(vec![], |it| it.files),
                     from: old.ok().and_then(kubernetes),
                     to: kubernetes(new),
                 };

@@ -82,6 +82,15 @@ in
         name = builtins.unsafeDiscardStringContext "${source}";
         value = textOf { inherit source; };
       }) configPaths
+      ++ map
+        (name: {
+          name = "/var/lib/rancher/${name}/agent/etc/containerd/config.toml.tmpl";
+          value = optional (config.services.${name}.containerdConfigTemplate or null);
+        })
+        [
+          "k3s"
+          "rke2"
+        ]
     )
   );
   etc = builtins.listToAttrs (

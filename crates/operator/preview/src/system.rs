@@ -34,7 +34,8 @@ pub(crate) struct System {
 impl System {
     /// Adds the units of Kubernetes to `texts`, and the files that they name, or that a derivation writes for `/etc`.
     pub(crate) fn complete_texts(&mut self, graph: &Graph) {
-        for name in Distribution::ALL.map(|it| format!("{}.service", it.units()[0])) {
+        let units = Distribution::ALL.map(Distribution::units).concat();
+        for name in units.iter().map(|it| format!("{it}.service")) {
             let unit = self
                 .systemd
                 .units

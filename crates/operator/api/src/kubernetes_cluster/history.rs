@@ -35,6 +35,59 @@ pub struct HistoryEntry {
     /// The last failure of the deployment. It stays after a successful retry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<HistoryFailure>,
+    /// Set once the deployment has made a change on the control plane that cannot be rolled back.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub irreversible: Option<Irreversible>,
+}
+
+/// A change that cannot be rolled back.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Irreversible {
+    /// The reason.
+    pub cause: IrreversibleCause,
+    /// Name of the last EtcdBackup from before the change. Absent if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<String>,
+}
+
+/// The reasons why a change cannot be rolled back.
+#[doc(hidden)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+pub enum IrreversibleCause {
+    /// The minor version of Kubernetes has changed, and other nodes may have followed.
+    MinorVersion,
+    /// A critical setting has changed how the data is stored.
+    Setting,
+    /// etcd has raised the version of its data.
+    EtcdUpgraded,
+}
+
+impl Irreversible {
+    /// The reason, worded to follow "because".
+    pub fn why(&self) -> &'static str {
+        match self.cause {
+            IrreversibleCause::MinorVersion => {
+                "Kubernetes does not support a return to an earlier minor version"
+            }
+            IrreversibleCause::Setting => {
+                "the previous settings cannot read what the new ones have written"
+            }
+            IrreversibleCause::EtcdUpgraded => {
+                "etcd has upgraded its data, with which the previous version cannot start"
+            }
+        }
+    }
+
+    /// A clause that names the backup.
+    pub fn way_back(&self) -> String {
+        match &self.backup {
+            Some(name) => format!("the backup from before the change is {name}"),
+            None => "there is no backup from before the change".to_owned(),
+        }
+    }
 }
 
 /// The failure of a deployment.

@@ -29,6 +29,8 @@ pub use drain::{Drain, DrainTimeoutPolicy, HarmlessChanges, PodSelection};
 pub use gates::{Gate, GateJob, GateObjects};
 pub use groups::WorkerGroup;
 pub use history::{HistoryEntry, HistoryFailure, HistoryResult, Rollback, SourceStatus};
+#[doc(hidden)]
+pub use history::{Irreversible, IrreversibleCause};
 pub use maintenance::{Day, Maintenance, MaintenanceScope, Override, Window};
 pub use notifications::{Provider, ProviderType};
 pub use pod_tests::{PodTest, PodTests};

@@ -119,6 +119,9 @@ pub struct StagedSystem {
     /// The settings of a control plane node that differ from the running system, and act on the whole cluster.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub settings: Vec<SettingChange>,
+    /// The changed files that Kubernetes reads only when it starts. It restarts for them in the node's turn.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub startup_files: Vec<String>,
     /// Hash (`sha256:…`) of all inputs that determine the system, except the commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub configuration_hash: Option<String>,

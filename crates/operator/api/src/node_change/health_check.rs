@@ -78,6 +78,10 @@ pub struct Watch {
     /// The end of the watch, once the rollout has ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<Timestamp>,
+    /// The major and minor version of the data of the node's etcd member before the update.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub etcd_version: Option<(u32, u32)>,
 }
 
 impl stored::Record for Watch {

@@ -30,6 +30,7 @@ pub(crate) mod power;
 pub(crate) mod progress;
 pub mod readiness;
 pub(crate) mod replaced;
+pub(crate) mod reversibility;
 pub(crate) mod revision;
 pub(crate) mod settings;
 pub(crate) mod token;

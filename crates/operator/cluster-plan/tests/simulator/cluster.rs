@@ -45,6 +45,8 @@ pub(crate) struct Cluster {
     /// The number of commits so far that changed no system.
     pub(crate) unrelated: usize,
     pub(crate) backup: Option<EtcdBackup>,
+    /// The version of etcd's data. Each minor version of Kubernetes has an etcd of its own.
+    pub(crate) etcd_minor: Option<u32>,
     /// The machines that were healthy before and after their update in the current rollout.
     pub(crate) passed: BTreeSet<MachineName>,
     /// Whether the faults have stopped, and the user has not pushed a fix since.
@@ -176,6 +178,7 @@ impl Cluster {
             head: 0,
             unrelated: 0,
             backup: None,
+            etcd_minor: None,
             passed: BTreeSet::new(),
             may_get_fix: false,
             operator: Operator::default(),

@@ -9,6 +9,20 @@ use crate::host::Join;
 use crate::world::World;
 
 impl World {
+    /// etcd agrees on the lowest version of its members, once it has seen them all. A user who downgrades restores a backup.
+    pub(crate) fn agree_on_etcd_versions(&mut self) {
+        for number in 0..self.clusters.len() {
+            let voters = (self.hosts.iter()).filter(|it| self.clusters[number].etcd.is_voter(it.0));
+            let minors = voters.map(|(_, host)| {
+                let system = host.system_of(number).filter(|_| host.etcd_runs(self.now));
+                system.map(|it| it.commit.minor)
+            });
+            if let Some(Some(lowest)) = minors.min() {
+                self.clusters[number].etcd_minor = Some(lowest);
+            }
+        }
+    }
+
     pub(crate) fn inspect(&self, machine: &MachineName) -> Result<Inspection, String> {
         let host = &self.hosts[machine];
         if !host.can_be_reached(self.now) {
@@ -49,6 +63,8 @@ impl World {
                 .token
                 .id()
                 .filter(|_| has_data && system.distribution == Distribution::K3s),
+            etcd_version: (self.clusters[number].etcd_minor.map(|it| (3, it)))
+                .filter(|_| has_data && system.distribution != Distribution::Kubeadm),
             needs_join: host.join != Join::Done,
             has_no_node: host.is_nodeless(),
             has_hooks: self.clusters[number].shape.needs_credentials,

@@ -1,6 +1,8 @@
 # shellcheck shell=sh disable=SC2034,SC2154
 # Finds the host's own etcd member and calls it with gRPC. Follows host.sh.
 
+version_key='clusterVersion[0-9]+[.][0-9]+'
+
 # usage: named KEY
 # Prints a value from the flake's file `etcd-client`.
 named() {
@@ -52,6 +54,26 @@ locate_etcd() {
 # Prints the size in bytes at which the member refuses writes.
 etcd_quota() {
   value_of quota-backend-bytes "$etcd_settings" | grep -oE '^[1-9][0-9]{4,17}' || echo 2147483648
+}
+
+# Prints the version, such as 3.6, that etcd has agreed on and stored in its database. No older etcd starts with that database.
+# kubeadm's etcd is not part of the system, so no rollback replaces it.
+stored_etcd_version() {
+  database=$etcd_data/member/snap/db
+  [ "$distribution" != kubeadm ] && [ -s "$database" ] || return 0
+  page_size=$(($(od -An -tu4 -j24 -N4 "$database")))
+  # Each of the first two pages names a root page, which usually holds the small bucket with this key.
+  versions=$(for start in 0 "$page_size"; do
+    dd if="$database" bs="$page_size" skip=$(($(od -An -tu8 -j$((start + 32)) -N8 "$database"))) count=1
+  done 2>/dev/null | grep -aoE "$version_key") || versions=$(timeout 5 grep -azoE "$version_key" "$database" | tr '\0' '\n')
+  printf '%s\n' "$versions" | sed -n 's/^clusterVersion//p' | sort -t. -n -k1,1 -k2,2 | sed -n '$p'
+}
+
+print_etcd_version() {
+  detect_distribution
+  load_settings
+  find_etcd
+  [ "$etcd_state" != has-data ] || stored_etcd_version
 }
 
 # Whether the host may have an etcd member that is not where its distribution keeps one.

@@ -11,6 +11,7 @@
 #   service: unknown | running | stopped
 #   etcd: unknown | no-data | down CAUSE | running STATUS [MEMBER-LIST]
 #   etcd-quota: BYTES    only for a running member
+#   etcd-version: MAJOR.MINOR    that of the member's data
 #   token-id: ID        only for a server of k3s or RKE2
 #   needs-join: yes | no | unknown CAUSE
 #   no-node: yes | no
@@ -147,6 +148,7 @@ check_etcd() {
     echo "$etcd_state"
     return
   fi
+  stored_etcd_version >"$work/etcd-version" 2>/dev/null &
   call_etcd members "$request_timeout" Cluster/MemberList &
   member_list=$!
   if call_etcd status "$request_timeout" Maintenance/Status; then
@@ -155,6 +157,7 @@ check_etcd() {
     echo "running $(base64 -w0 "$work/status.body") $(base64 -w0 "$work/members.body")"
     echo "etcd-quota: $(etcd_quota)"
     token_in_etcd
+    wait
     return
   fi
   wait
@@ -221,6 +224,7 @@ inspect() {
     "$distribution" "$api_server" "$service" "$etcd"
   sed 's/^/boot-id: /' /proc/sys/kernel/random/boot_id 2>/dev/null || :
   [ ! -s "$work/control-plane" ] || sed 's/^/control-plane: not-ready /' "$work/control-plane"
+  [ ! -s "$work/etcd-version" ] || sed 's/^/etcd-version: /' "$work/etcd-version"
   report_virtual_ip
   read -r needs_join <"$work/join"
   printf 'needs-join: %s\n' "$needs_join"

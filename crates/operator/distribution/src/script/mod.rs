@@ -111,6 +111,12 @@ pub fn holds_quorum() -> String {
     assemble(&[HOOKS, ETCD, MEMBERSHIP], "holds_quorum")
 }
 
+/// Prints the version of the data of the host's etcd member, such as `3.6`, unless no rollback could replace that etcd.
+#[doc(hidden)]
+pub fn etcd_version() -> String {
+    assemble(&[ETCD], "print_etcd_version")
+}
+
 /// Prints the location of the administrator's kubeconfig on one line, and then the document. A line
 /// `#nico-file BASE64 PATH` follows for each certificate or key to which the document refers.
 ///

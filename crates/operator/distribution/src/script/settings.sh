@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2154
-# Prints the files that configure the control plane of two NixOS systems. Follows host.sh.
+# Prints the files that configure Kubernetes in two NixOS systems. Follows host.sh.
 #
 # Output, which may contain tokens:
 #   running-file: BASE64 PATH
@@ -32,7 +32,7 @@ print_with_drop_ins() {
 # usage: print_system LABEL SYSTEM
 print_system() {
   label=$1 system=$2 text='' printed=' '
-  for unit in k3s rke2-server k0scontroller; do print_with_drop_ins "/etc/systemd/system/$unit.service"; done
+  for unit in k3s k3s-agent rke2-server rke2-agent k0scontroller k0sworker kubelet; do print_with_drop_ins "/etc/systemd/system/$unit.service"; done
   # A unit may name a script, which names a file.
   for _ in unit script; do
     for named in $(values_of '(-config|[[:space:]]-c|_CONFIG_FILE|EnvironmentFile|ExecStart)' "$text"); do
@@ -40,7 +40,20 @@ print_system() {
     done
   done
   print_with_drop_ins /etc/rancher/k3s/config.yaml /etc/rancher/rke2/config.yaml /etc/k0s/k0s.yaml \
-    /etc/kubeadm/cluster.json /var/lib/rancher/k3s/server/db/etcd/name
+    /etc/kubeadm/cluster.json /var/lib/rancher/k3s/server/db/etcd/name \
+    /etc/rancher/k3s/registries.yaml /etc/rancher/rke2/registries.yaml
+  # Any setting may name another file of the system.
+  for named in $(printf '%s\n' "$text" | grep -oE '/etc/[[:alnum:]._/-]+' | sort -u); do
+    [ ! -f "$system$named" ] || print_with_drop_ins "$named"
+  done
+  print_containerd_templates
+}
+
+# NixOS links these with tmpfiles.
+print_containerd_templates() {
+  grep -hs /agent/etc/containerd/ "$system"/etc/tmpfiles.d/* | tr -d "\"'" | while read -r _ link _ _ _ _ target; do
+    [ ! -f "$root$target" ] || printf '%s-file: %s %s\n' "$label" "$(base64 -w0 "$root$target")" "$link"
+  done
 }
 
 # usage: read_settings SYSTEM

@@ -2,16 +2,19 @@
 //!
 //! | Distribution | Sources |
 //! |---|---|
-//! | k3s 1.37 | `CriticalControlArgs`, which a server compares when it joins but not when it restarts; `pkg/agent/config` |
-//! | RKE2 | the flags that `pkg/cli/cmds/server.go` takes from k3s. It always encrypts Secrets. |
-//! | k0s 1.34 | `docs/dynamic-configuration.md`, `pkg/component/controller`, and its `workerconfig` |
+//! | k3s 1.37 | `pkg/cli/cmds`; `CriticalControlArgs`, which a server compares when it joins but not when it restarts; `pkg/agent/config` |
+//! | RKE2 1.36 | `pkg/cli/cmds`, which takes most flags from k3s. It always encrypts Secrets. |
+//! | k0s 1.36 | the CRD of `ClusterConfig`, `pkg/config/cli.go`, `pkg/component/controller`, and its `workerconfig` |
 //! | kubeadm | the counterparts in `ClusterConfiguration` |
 //!
-//! The other `CriticalControlArgs` only switch off a controller, or choose the type of the next encryption key.
+//! `unlisted.txt` has every other flag and field of these versions, with the reason why it can change node by node.
 
 use crate::Distribution::{self, K0s, K3s, Kubeadm, Rke2};
 use Class::{Critical, Irreversible, Safe};
-use Source::{Addons, ApiServer, ApiServerFile, Datastore, Field, Flag, List, Switch};
+use Source::{
+    Addons, ApiServer, ApiServerFile, Charts, Datastore, Disabled, Enabled, Endpoints, Etcd, Field,
+    Flag, FlannelBackend, List, Network, Switch,
+};
 
 pub(super) struct Setting {
     pub(super) of: &'static [Distribution],
@@ -31,6 +34,20 @@ pub(super) enum Source {
     Switch,
     /// A flag whose values add up.
     List,
+    /// Such a list, whose default k3s derives from other flags.
+    Network,
+    /// Such a list of add-ons. Only a new entry counts.
+    Disabled,
+    /// A boolean flag that counts only when it is switched off.
+    Enabled,
+    /// The backend of Flannel, which other flags can replace.
+    FlannelBackend,
+    /// The Helm charts of k0s. Only a missing entry counts.
+    Charts,
+    /// A flag or a path with the location of an external datastore.
+    Endpoints,
+    /// A flag that is passed on to etcd.
+    Etcd,
     /// A path in the configuration of k0s or kubeadm.
     Field,
     /// A flag that is passed on to the API server.
@@ -119,6 +136,25 @@ const ISSUER: Class = Critical(Reason {
         Pods have restarted.",
 });
 
+const DELETION: Class = Critical(Reason {
+    consequence: "The first server with this setting deletes the add-on's objects. Its CRDs take all their resources along, as \
+        Traefik's do with IngressRoutes and Middlewares, and a rollback does not return them.",
+    procedure: "Keep those resources in Git or export them, and apply them again once their replacement is installed.",
+});
+const PROFILE: Class = Critical(Reason {
+    consequence: "With `cis`, the API refuses Pods that are not `restricted`, also those that replace evicted ones. Its \
+        NetworkPolicies isolate `default` and `kube-system`, and stay after a rollback.",
+    procedure: "First give each namespace the Pod security level and the NetworkPolicies that it needs.",
+});
+const RESET: Class = Irreversible(Reason {
+    consequence: "The server removes all other members from its etcd, at every start.",
+    procedure: "Use `nico etcd recover` or `nico etcd restore` instead.",
+});
+const PORT: Class = Critical(Reason {
+    consequence: "Nodes, kubeconfigs and the virtual IP's check keep the old port.",
+    procedure: "Put a load balancer on the other port instead, or create a new cluster.",
+});
+
 const ALL: &[Distribution] = &Distribution::ALL;
 const RANCHER: &[Distribution] = &[K3s, Rke2];
 
@@ -128,17 +164,31 @@ pub(super) const TABLE: &[Setting] = &[
     servers(ALL, ApiServer, "etcd-prefix", "/registry", EMPTY),
     servers(ALL, ApiServer, "service-account-issuer", "the default", ISSUER),
     servers(ALL, ApiServer, "service-cluster-ip-range", "the default", SERVICES),
+    servers(ALL, ApiServer, "etcd-servers", "the default", EMPTY),
+    servers(ALL, Etcd, "etcd's data-dir", "the default", EMPTY),
+    servers(ALL, Etcd, "etcd's wal-dir", "the default", EMPTY),
+    servers(ALL, Etcd, "etcd's force-new-cluster", "false", RESET),
 
     servers(&[K3s], Switch, "secrets-encryption", "false", K3S_ENCRYPTION),
     servers(RANCHER, Datastore, "the datastore", "", DATASTORE),
+    servers(RANCHER, Endpoints, "datastore-endpoint", "", DATASTORE),
+    servers(RANCHER, Switch, "cluster-reset", "false", RESET),
+    servers(&[K3s], Switch, "rootless", "false", EMPTY),
     servers(&[K3s], Flag, "data-dir", "/var/lib/rancher/k3s", EMPTY),
     servers(&[Rke2], Flag, "data-dir", "/var/lib/rancher/rke2", EMPTY),
     servers(RANCHER, Switch, "disable-etcd", "false", MEMBER),
-    workers(RANCHER, List, "cluster-cidr", "10.42.0.0/16", PODS),
-    workers(RANCHER, List, "service-cidr", "10.43.0.0/16", SERVICES),
-    workers(RANCHER, List, "cluster-dns", "10.43.0.10", DNS),
+    servers(RANCHER, Disabled, "disable", "", DELETION),
+    servers(&[Rke2], List, "ingress-controller", "the default", DELETION),
+    servers(&[Rke2], Flag, "cloud-provider-name", "unset", DELETION),
+    servers(&[Rke2], Enabled, "enable-servicelb", "false", DELETION),
+    servers(&[Rke2], Flag, "profile", "unset", PROFILE),
+    servers(&[K3s], Flag, "https-listen-port", "6443", PORT),
+    servers(&[K3s], Flag, "supervisor-port", "the API's", PORT),
+    workers(RANCHER, Network, "cluster-cidr", "", PODS),
+    workers(RANCHER, Network, "service-cidr", "", SERVICES),
+    workers(RANCHER, Network, "cluster-dns", "", DNS),
     workers(RANCHER, Flag, "cluster-domain", "cluster.local", DNS),
-    workers(&[K3s], Flag, "flannel-backend", "vxlan", NETWORK),
+    workers(&[K3s], FlannelBackend, "flannel-backend", "vxlan", NETWORK),
     workers(&[K3s], Switch, "flannel-external-ip", "false", NETWORK),
     servers(&[Rke2], List, "cni", "canal", NETWORK),
     workers(&[K3s], Switch, "flannel-ipv6-masq", "false", Safe),
@@ -148,9 +198,15 @@ pub(super) const TABLE: &[Setting] = &[
     workers(RANCHER, Flag, "egress-selector-mode", "agent", Safe),
     workers(RANCHER, Switch, "embedded-registry", "false", Safe),
     workers(RANCHER, Switch, "supervisor-metrics", "false", Safe),
+    workers(RANCHER, Flag, "system-default-registry", "", Safe),
 
     servers(&[K0s], Field, "storage.type", "etcd", EMPTY),
     servers(&[K0s], Field, "storage.etcd.externalCluster.etcdPrefix", "unset", EMPTY),
+    servers(&[K0s], Endpoints, "storage.etcd.externalCluster.endpoints", "", EMPTY),
+    servers(&[K0s], Endpoints, "storage.kine.dataSource", "", EMPTY),
+    servers(&[K0s], Field, "api.port", "6443", PORT),
+    servers(&[K0s], Charts, "extensions.helm.charts", "", DELETION),
+    servers(&[K0s], Field, "network.kubeProxy.disabled", "false", DELETION),
     servers(&[K0s], Flag, "data-dir", "/var/lib/k0s", EMPTY),
     servers(&[K0s], Switch, "single", "false", EMPTY),
     servers(&[K0s], Field, "network.podCIDR", "10.244.0.0/16", PODS),
@@ -162,6 +218,9 @@ pub(super) const TABLE: &[Setting] = &[
     servers(&[K0s], Field, "network.primaryAddressFamily", "the default", FAMILIES),
     servers(&[K0s], Field, "network.provider", "kuberouter", K0S_NETWORK),
     servers(&[K0s], Field, "network.calico.mode", "vxlan", NETWORK),
+    servers(&[K0s], Field, "network.calico.overlay", "Always", NETWORK),
+    servers(&[K0s], Field, "network.calico.vxlanPort", "4789", NETWORK),
+    servers(&[K0s], Field, "network.calico.vxlanVNI", "4096", NETWORK),
     servers(&[K0s], Field, "network.controlPlaneLoadBalancing.enabled", "false", BALANCER),
     workers(&[K0s], Field, "workerProfiles", "[]", Safe),
     workers(&[K0s], Field, "featureGates", "[]", Safe),
@@ -176,6 +235,14 @@ pub(super) const TABLE: &[Setting] = &[
     servers(&[Kubeadm], Field, "networking.serviceSubnet", "10.96.0.0/12", SERVICES),
     servers(&[Kubeadm], Field, "networking.dnsDomain", "cluster.local", DNS),
 ];
+
+/// Whether a flag is boolean, as far as that matters for a setting.
+pub(super) fn is_switch(flag: &str) -> bool {
+    let mut switches = TABLE
+        .iter()
+        .filter(|it| matches!(it.source, Switch | Enabled));
+    flag == "cluster-init" || switches.any(|it| it.name == flag)
+}
 
 /// A setting that takes effect without a restart of the workers.
 const fn servers(

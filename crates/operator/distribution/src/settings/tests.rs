@@ -78,11 +78,7 @@ fn a_flag_is_found_however_it_is_written() {
 fn safe_changes_and_other_spellings_are_not_held() {
     let dual = "--cluster-cidr 10.0.0.0/16,fd00::/56";
     let table: &[(&str, &str, Texts<'_>)] = &[
-        (
-            "",
-            "--disable=traefik --disable servicelb --disable-network-policy --tls-san=a",
-            &[],
-        ),
+        ("", "--disable-network-policy --tls-san=a", &[]),
         ("", "--flannel-backend=vxlan -d /var/lib/rancher/k3s/", &[]),
         (
             "",
@@ -105,6 +101,35 @@ fn safe_changes_and_other_spellings_are_not_held() {
         ("--cluster-init", "--server https://a:6443", &[]),
         ("--cluster-init", "", &[]),
         (
+            "--disable=traefik --disable servicelb",
+            "",
+            &[(CONFIG, "disable: 'servicelb, traefik'")],
+        ),
+        ("--disable=traefik", "", &[]),
+        (
+            "--service-cidr=10.96.0.0/16",
+            "--service-cidr=10.96.0.1/16 --cluster-dns=10.96.0.10",
+            &[],
+        ),
+        (
+            "-i fd00::1",
+            "--node-ip=fd00::1 --cluster-cidr=FD00:42:0::/56 --cluster-dns=fd00:43::a",
+            &[],
+        ),
+        ("--data-dir=/a", "", &[(CONFIG, "d: /a")]),
+        ("--data-dir=/a", "-d /a\nEnvironment=K3S_DATA_DIR=/b", &[]),
+        ("--secrets-encryption", "--secrets-encryption false", &[]),
+        (
+            "--datastore-endpoint=https://a,https://b",
+            "--datastore-endpoint=https://b,https://c",
+            &[],
+        ),
+        (
+            "--datastore-endpoint=postgres://b/k?password=old",
+            "--datastore-endpoint=postgresql://b/k?password=new&sslmode=require",
+            &[],
+        ),
+        (
             "--datastore-endpoint=mysql://a:old@b",
             "--datastore-endpoint=mysql://a:new@b",
             &[],
@@ -114,6 +139,154 @@ fn safe_changes_and_other_spellings_are_not_held() {
         assert_eq!(held(&k3s(old, &[]), &k3s(new, others)), "", "{new}");
     }
     assert_eq!(held(&Files::new(), &k3s("--secrets-encryption", &[])), "");
+}
+
+fn rke2(environment: &str, config: &str) -> Files {
+    let unit = format!("ExecStart=rke2 server\nEnvironment={environment}");
+    files(&[
+        ("/etc/systemd/system/rke2-server.service", &unit),
+        ("/etc/rancher/rke2/config.yaml", config),
+    ])
+}
+
+fn k0s(spec: &str) -> Files {
+    let unit = (
+        "/etc/systemd/system/k0scontroller.service",
+        "ExecStart=/start",
+    );
+    files(&[unit, ("/etc/k0s/k0s.yaml", &format!("spec: {{{spec}}}"))])
+}
+
+#[test]
+fn a_setting_is_derived_as_its_distribution_derives_it() {
+    let flags = |flags| k3s(flags, &[]);
+    let charts = |names| k0s(&format!("extensions: {{helm: {{charts: [{names}]}}}}"));
+    for (old, new, expected) in [
+        (
+            flags("--disable=servicelb"),
+            flags("--disable servicelb,traefik"),
+            "disable gains traefik",
+        ),
+        (
+            flags(""),
+            flags("--vpn-auth-file=/a"),
+            "flannel-backend changes from vxlan to that of vpn-auth",
+        ),
+        (
+            flags(""),
+            flags("--etcd-arg force-new-cluster"),
+            "etcd's force-new-cluster changes from false to true",
+        ),
+        (
+            flags(""),
+            flags("--kube-apiserver-arg=service-account-issuer-=a"),
+            "service-account-issuer changes from the default to -a",
+        ),
+        (
+            flags("--datastore-endpoint=mysql://a:se@c,r?et@tcp(b)/old"),
+            flags("--datastore-endpoint=mysql://a:secret@tcp(b)/new?password=secret"),
+            "datastore-endpoint changes from mysql://a@tcp(b)/old to mysql://a@tcp(b)/new",
+        ),
+        (
+            rke2("", ""),
+            rke2("RKE2_CNI=cilium", ""),
+            "cni changes from canal to cilium",
+        ),
+        (
+            rke2("", "cni: cilium"),
+            rke2("RKE2_CNI=calico", "cni: [cilium]"),
+            "",
+        ),
+        (
+            rke2("", ""),
+            rke2("RKE2_CIS_PROFILE=cis", ""),
+            "profile changes from unset to cis",
+        ),
+        (
+            rke2("", ""),
+            rke2("", "disable: rke2-snapshot-controller-crd"),
+            "disable gains rke2-snapshot-controller-crd",
+        ),
+        (
+            rke2("", ""),
+            rke2("RKE_INGRESS_CONTROLLER=none", ""),
+            "ingress-controller changes from the default to none",
+        ),
+        (rke2("", ""), rke2("", "enable-servicelb: true"), ""),
+        (
+            rke2("", "enable-servicelb: true"),
+            rke2("", ""),
+            "enable-servicelb changes from true to false",
+        ),
+        (
+            charts("{name: a}, {name: b}"),
+            charts("{name: b}, {name: c}"),
+            "extensions.helm.charts loses a",
+        ),
+        (
+            k0s(""),
+            k0s("Network: {podcidr: 10.1.0.0/16}"),
+            "network.podCIDR changes from 10.244.0.0/16 to 10.1.0.0/16",
+        ),
+        (
+            k0s("network: {calico: {mode: ipip}}"),
+            k0s("network: {calico: {mode: bird}}"),
+            "",
+        ),
+    ] {
+        assert_eq!(held(&old, &new), expected);
+    }
+}
+
+#[test]
+fn kubernetes_restarts_for_the_files_that_it_reads_at_its_start() {
+    let registries = "/etc/rancher/k3s/registries.yaml";
+    let template = "/var/lib/rancher/k3s/agent/etc/containerd/config.toml.tmpl";
+    let common = [
+        (CONFIG, "server: a\nkubelet-arg: [config=/etc/kubelet]"),
+        ("/etc/kubelet", "a"),
+        ("/etc/env", ""),
+    ];
+    let system = |role, changed: Texts<'_>| {
+        let unit =
+            format!("ExecStart=k3s {role} --token-file /etc/token\nEnvironmentFile=-/etc/env");
+        files(&[&[(UNIT, &*unit), ("/etc/token", "a")], &common[..], changed].concat())
+    };
+    for (path, text, restarts) in [
+        (DROP_IN, "debug: true", true),
+        (DROP_IN, "debug: [", true),
+        (registries, "mirrors: {}", true),
+        (template, "a", true),
+        ("/etc/kubelet", "b", true),
+        ("/etc/env", "A=b", true),
+        (DROP_IN, "# Nothing yet.", false),
+        (
+            CONFIG,
+            "cluster-init: true\nkubelet-arg:\n- config=/etc/kubelet",
+            false,
+        ),
+        ("/etc/token", "b", false),
+        (
+            "/etc/rancher/k3s/config.yaml.d/10.yaml.bak",
+            "debug: true",
+            false,
+        ),
+        ("/etc/motd", "a", false),
+    ] {
+        let expected = restarts.then(|| Restart {
+            unit: "k3s",
+            files: vec![path.to_owned()],
+        });
+        for role in ["server", "agent"] {
+            let (old, new) = (system(role, &[]), system(role, &[(path, text)]));
+            assert_eq!(restart(&old, &new), expected, "{role} {path} {text}");
+            assert_eq!(restart(&new, &old), expected, "{role} {path} {text}");
+        }
+    }
+    assert_eq!(
+        restart(&Files::new(), &k3s("", &[(DROP_IN, "debug: true")])),
+        None
+    );
 }
 
 #[test]
@@ -165,11 +338,6 @@ fn each_distribution_passes_flags_to_its_api_server_in_its_own_way() {
 
 #[test]
 fn only_what_k0s_workers_read_restarts_them() {
-    let unit = (
-        "/etc/systemd/system/k0scontroller.service",
-        "ExecStart=/start",
-    );
-    let k0s = |spec| files(&[unit, ("/etc/k0s/k0s.yaml", &format!("spec: {{{spec}}}"))]);
     for (spec, restarts) in [
         ("api: {sans: [a]}", &[][..]),
         ("network: {kubeProxy: {mode: ipvs}}", &[false]),
@@ -196,6 +364,10 @@ fn the_manual_lists_every_setting_that_is_held_or_restarts_workers() {
         .iter()
         .filter(|it| it.restarts_workers || !matches!(it.class, Class::Safe))
     {
-        assert!(page.contains(setting.name), "{}", setting.name);
+        assert!(
+            page.contains(setting.name.trim_start_matches("etcd's ")),
+            "{}",
+            setting.name
+        );
     }
 }

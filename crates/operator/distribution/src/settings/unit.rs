@@ -2,20 +2,34 @@
 
 use std::collections::BTreeMap;
 
+use super::table::is_switch;
 use super::{Files, with_drop_ins};
 
 /// The short flags that matter, and their long names.
-const ALIASES: [(&str, &str); 3] = [("c", "config"), ("d", "data-dir"), ("s", "server")];
+const ALIASES: [(&str, &str); 4] = [
+    ("c", "config"),
+    ("d", "data-dir"),
+    ("i", "node-ip"),
+    ("s", "server"),
+];
+
+pub(super) fn long_name(flag: &str) -> &str {
+    let alias = ALIASES.iter().find(|it| it.0 == flag);
+    alias.map_or(flag, |it| it.1)
+}
 
 #[derive(Default)]
 pub(super) struct Unit {
     pub(super) environment: BTreeMap<String, String>,
     /// Names and values, in order. A flag without a value is `true`.
     pub(super) flags: Vec<(String, String)>,
+    pub(super) environment_files: Vec<String>,
+    /// Whether it runs `k3s agent`.
+    pub(super) is_agent: bool,
 }
 
 impl Unit {
-    /// Returns `None` if the system lacks this service, or if it is an agent.
+    /// Returns `None` if the system lacks this service.
     pub(super) fn read(files: &Files, name: &str) -> Option<Self> {
         let texts = with_drop_ins(
             files,
@@ -33,19 +47,15 @@ impl Unit {
                     unit.assign(shlex::split(value).unwrap_or_default());
                 }
                 Some(("EnvironmentFile", path)) => {
-                    unit.assign(
-                        files
-                            .get(path.trim_start_matches('-'))
-                            .map_or(vec![], |it| lines(it)),
-                    );
+                    let path = path.trim_start_matches('-');
+                    unit.assign(files.get(path).map_or(vec![], |it| lines(it)));
+                    unit.environment_files.push(path.to_owned());
                 }
                 _ => {}
             }
         }
         let command = unit.words(&command?);
-        if command.get(1).is_some_and(|it| it == "agent") {
-            return None;
-        }
+        unit.is_agent = command.get(1).is_some_and(|it| it == "agent");
         // The command may be a script, such as the one that NixOS makes of the option `script`.
         for line in files
             .get(command.first()?)
@@ -85,7 +95,7 @@ impl Unit {
     fn add_flags(&mut self, words: &[String]) {
         let mut is_own = false;
         for (index, word) in words.iter().enumerate() {
-            is_own |= word == "server" || word == "controller";
+            is_own |= ["server", "agent", "controller"].contains(&&**word);
             let Some(flag) = word
                 .strip_prefix("--")
                 .or(word.strip_prefix('-').filter(|_| is_own))
@@ -93,15 +103,15 @@ impl Unit {
                 continue;
             };
             let is_value = |it: &&String| flag.ends_with("-arg") || !it.starts_with(['-', '$']);
-            let next = words.get(index + 1).filter(is_value);
+            // A boolean flag takes a value only after `=`.
+            let next = words
+                .get(index + 1)
+                .filter(|it| is_value(it) && !is_switch(flag));
             let (name, value) = flag
                 .split_once('=')
                 .unwrap_or((flag, next.map_or("true", |it| it)));
-            let name = ALIASES
-                .iter()
-                .find(|it| it.0 == name)
-                .map_or(name, |it| it.1);
-            self.flags.push((name.to_owned(), value.to_owned()));
+            self.flags
+                .push((long_name(name).to_owned(), value.to_owned()));
         }
     }
 }

@@ -41,6 +41,44 @@ fn each_system_is_read_with_its_own_files_and_those_of_the_host() {
 }
 
 #[test]
+fn a_worker_is_read_with_the_files_that_its_settings_name() {
+    let host = Host::empty();
+    let template = "/var/lib/rancher/rke2/agent/etc/containerd/config.toml.tmpl";
+    for (system, name) in [("/run/current-system", "old"), ("/nix/store/new", "new")] {
+        for (path, text) in [
+            (
+                "systemd/system/rke2-agent.service",
+                "ExecStart=rke2 agent".to_owned(),
+            ),
+            (
+                "rancher/rke2/config.yaml",
+                format!("server: {name}\nresolv-conf: /etc/pods.conf"),
+            ),
+            ("rancher/rke2/registries.yaml", format!("mirrors: {name}")),
+            ("pods.conf", name.to_owned()),
+            (
+                "tmpfiles.d/10-rke2.conf",
+                format!("'L+' '{template}' '-' '-' '-' '-' /nix/store/{name}.tmpl"),
+            ),
+        ] {
+            host.write(&format!("{system}/etc/{path}"), &text);
+        }
+        host.write(&format!("/nix/store/{name}.tmpl"), name);
+    }
+    let [old, new] = settings::files_in(&host.succeeds(&script::read_settings("/nix/store/new")));
+    let restart = settings::restart(&old, &new).unwrap();
+    assert_eq!(restart.unit, "rke2-agent");
+    assert_eq!(
+        restart.files,
+        [
+            "/etc/pods.conf",
+            "/etc/rancher/rke2/registries.yaml",
+            template
+        ]
+    );
+}
+
+#[test]
 fn a_server_that_is_down_identifies_its_token_without_printing_it() {
     let host = Host::with_unit(Distribution::K3s);
     host.write(

@@ -1,9 +1,10 @@
-# Keeps a rollback from stopping or emptying a member of etcd.
+# Keeps a rollback from stopping or emptying a member of etcd, or from giving it an older binary than its data needs.
 #
 # Read before the guard, whose variables and functions it uses. The operator also sets:
 #   etcd_layouts  one line for each distribution: etcd's data directory, then its units
 #   leave_etcd    a script that removes the host's own member, and succeeds if it is none
 #   holds_quorum  a script that succeeds if etcd needs that member until another one is back
+#   etcd_version  a script that prints the version of that member's data
 # shellcheck shell=sh disable=SC2034,SC2154
 
 # The operator waits a minute for a host to come back after an unconfirmed change.
@@ -64,9 +65,23 @@ holds_quorum() {
   printf '%s\n' "$holds_quorum" | timeout -k 5 20 sh -s >/dev/null 2>&1
 }
 
-# Whether the host cannot go back. Sets `stays` to `etcd` if its etcd member is the reason.
+etcd_version() {
+  printf '%s\n' "$etcd_version" | timeout -k 5 20 sh -s 2>/dev/null
+}
+
+# The operator's rule in reversibility.rs, for the time in which the host decides alone.
+has_upgraded_etcd() {
+  [ -n "$etcd_before" ] && etcd_now=$(etcd_version) && [ -n "$etcd_now" ] && [ "$etcd_now" != "$etcd_before" ] &&
+    [ "$(printf '%s\n' "$etcd_before" "$etcd_now" | sort -t. -n -k1,1 -k2,2 | sed 1q)" = "$etcd_before" ]
+}
+
+# Whether the host cannot go back. Sets `stays` to `etcd` or `upgrade` if its etcd member is the reason.
 must_stay() {
   target=${before:-$before_profile}
+  if has_upgraded_etcd; then
+    stays=upgrade
+    return
+  fi
   # Another attempt at a system that failed and stayed has nothing better to go back to.
   if [ "$before" = "$system" ] && has_failed "$system" && [ "$cause" != not-confirmed ]; then
     target=''

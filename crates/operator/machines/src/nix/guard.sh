@@ -1,7 +1,7 @@
 # The guard of a host: changes it once for each attempt, and undoes what nobody confirms.
 #
 # usage: inspect          what the host runs, one fact a line
-#        start ATTEMPT SYSTEM ACTION ROLLBACK SECONDS LIMIT FILES [DEADLINE WATCH RETURN TRIAL REBOOT]
+#        start ATTEMPT SYSTEM ACTION ROLLBACK SECONDS LIMIT FILES [DEADLINE WATCH RETURN TRIAL REBOOT RESTART]
 #                         changes the host; waits until it waits for a confirmation, or is done
 #        confirm ATTEMPT  keeps the change; waits until it is kept or undone
 #        forget ATTEMPT   removes the record of a change that has ended
@@ -24,11 +24,13 @@
 # for the switch to SYSTEM. WATCH is the number of seconds for which the services that it starts are
 # watched. RETURN is yes if SYSTEM ran before the current one, whose update has failed. TRIAL is the
 # number of seconds for a trial boot, or 0 for none. REBOOT is yes if a lock-out may end with a reboot.
+# RESTART is a service that restarts with the switch and with its rollback, because a file that it reads has changed.
 #
 # With ROLLBACK=yes the new system is first made to run only (`test`). Profile and boot entry
 # follow when it is confirmed, so that a host which is rebooted before that comes up as it was.
 #
-# A host with etcd data does not go back to a system without Kubernetes while it is a member.
+# A host with etcd data does not go back to a system without Kubernetes while it is a member, nor once the new system has
+# raised the version of that data.
 #
 # A change that the running system cannot take is for the next boot: it gets profile and boot
 # entry, and nothing else is done.
@@ -241,7 +243,7 @@ undo() {
   [ "$cause" != boot ] || ! switch_said 'Pre-switch checks failed' || cause=check
   keep_words
   if [ "$rollback" = no ] || must_stay; then
-    [ "$stays" != etcd ] || make_boot_default
+    [ -z "$stays" ] || make_boot_default
     fail
     return
   fi
@@ -374,6 +376,7 @@ remember_system() {
   before_profile=$(readlink -f "$profile") && [ -e "$profile" ] || before_profile=''
   before_link=$(readlink "$profile" 2>/dev/null)
   before_fallback=$([ -z "$(trial_state)" ] || readlink -e "$fallback_profile")
+  etcd_before=$(etcd_version)
   use_programs_of_before
   save activating && { [ -z "$before" ] || ln -sfn "$before" "$gc_root"; }
 }
@@ -474,7 +477,8 @@ run() {
   if [ "$attempt" != "$2" ]; then
     attempt=$2 system=$3 action=$4 rollback=$5 seconds=$6 files=$8
     deadline=${9:-$limit} watch=${10:-0} is_return=${11:-no} boot_seconds=${12:-0} may_reboot=${13:-no}
-    if [ "$action" = booted ]; then check_boot; else change; fi
+    restarts=${14-}
+    if [ "$action" = booted ]; then check_boot && remove_stale_links ''; else change; fi
     expect_login
   fi
   if [ -e "$lock/refused" ]; then

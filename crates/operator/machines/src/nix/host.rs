@@ -33,6 +33,7 @@ const GUARD: &str = concat!(
     include_str!("units.sh"),
     include_str!("etcd.sh"),
     include_str!("token.sh"),
+    include_str!("manifests.sh"),
     include_str!("boot.sh"),
     include_str!("loader.sh"),
     include_str!("trial.sh"),
@@ -151,6 +152,9 @@ pub struct Activation<'a> {
     /// The link `/var/lib/nio/files` points to this directory unless the activation is rolled back.
     /// `None` keeps the current files.
     pub files: Option<&'a str>,
+    /// A service that restarts with the switch and with its rollback, because a file that it reads has changed.
+    #[doc(hidden)]
+    pub restarts: Option<&'a str>,
 }
 
 /// Reads the state of a host.
@@ -301,6 +305,7 @@ pub async fn activate(
         } else {
             "no"
         },
+        activation.restarts.unwrap_or_default(),
     ];
     let timeout = activation.timeout * 2 + activation.min_healthy_time + GUARD_ALLOWANCE;
     let task = "activate the system";
@@ -475,10 +480,11 @@ fn script() -> String {
         .concat()
         .join("|");
     let guard = format!(
-        "versioned_packages='{packages}|etcd|etcdserver'\netcd_layouts={}\nleave_etcd={}\nholds_quorum={}\n{GUARD}",
+        "versioned_packages='{packages}|etcd|etcdserver'\netcd_layouts={}\nleave_etcd={}\nholds_quorum={}\netcd_version={}\n{GUARD}",
         quote(&layouts.join("\n")),
         quote(&nico_distribution::script::leave_etcd()),
-        quote(&nico_distribution::script::holds_quorum())
+        quote(&nico_distribution::script::holds_quorum()),
+        quote(&nico_distribution::script::etcd_version())
     );
     let code = guard
         .lines()

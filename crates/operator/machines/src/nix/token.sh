@@ -94,14 +94,18 @@ outdated_token_readers() {
   done
 }
 
-# Like `switch_to`, but also restarts the readers of a replaced token that the switch has left running.
+# Like `switch_to`, but also restarts the readers of a replaced token or of changed settings that the switch has left running.
 switch_with_token() {
+  former=$(readlink -f "$running") settings_reader=''
+  [ -z "$restarts" ] || [ "$former" = "$1" ] || settings_reader=$(invocation_of "$restarts.service")
   switch_to "$1" "$2"
   switched=$?
   case $switched in 0 | 2 | 4) ;; *) return "$switched" ;; esac
+  remove_stale_links "$former"
+  [ -z "$settings_reader" ] || echo "$settings_reader" >>"$noted_readers"
   unrestarted=''
   for reader in $(outdated_token_readers); do
-    echo "restarting $reader, because the join token or a setting of the cluster has changed" >>"$lock/log"
+    echo "restarting $reader, because the join token or a setting has changed" >>"$lock/log"
     # 4 is the exit code with which NixOS reports a failed unit.
     run_logged systemctl try-restart "$reader" || switched=4 unrestarted=$reader
   done

@@ -17,7 +17,9 @@ mod units;
 use nico_api::nixos_configuration::StagedSystem;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::report::{Changes, FileAction, FileChange, Reboot};
+use nico_distribution::settings;
+
+use crate::report::{Changes, FileAction, FileChange, Reboot, UnitAction, UnitChange};
 use crate::system::{Boot, System, package_name};
 
 /// The settings and the state of a machine that affect an activation.
@@ -46,6 +48,7 @@ pub(crate) fn systems(old: &System, new: &System, host: Host) -> Changes {
         reasons.extend(boot_changes(&old.boot, &new.boot));
         if !changes.deferred {
             changes.units = units::compare(&old.systemd, &new.systemd);
+            add_restart(&mut changes.units, old, new);
             changes.remarks = unit_remarks(old, new);
         }
     }
@@ -59,6 +62,27 @@ pub(crate) fn systems(old: &System, new: &System, host: Host) -> Changes {
     };
     changes.reboot_reasons = reasons;
     changes
+}
+
+/// Adds the restart of Kubernetes that NICO itself makes after the switch.
+fn add_restart(units: &mut Vec<UnitChange>, old: &System, new: &System) {
+    let Some(restart) = settings::restart(&old.texts, &new.texts) else {
+        return;
+    };
+    let name = format!("{}.service", restart.unit);
+    if !units
+        .iter()
+        .any(|it| it.name == name && it.action == UnitAction::Restart)
+    {
+        units.retain(|it| it.name != name);
+        units.push(UnitChange {
+            name,
+            action: UnitAction::Restart,
+            if_active: false,
+            why: format!("reads {} when it starts", restart.files.join(", ")),
+        });
+        units.sort_by_key(|it| (it.if_active, it.action));
+    }
 }
 
 /// Returns the parts that differ, as the operator finds them in the two closures.

@@ -47,6 +47,7 @@ fn predicted(fixture: &Fixture, changed: &str, version: &str) -> Prediction {
         let expected = Expected {
             differences: None,
             settings: vec![],
+            startup_files: vec![],
             changes: machine.as_str().contains(changed),
             from: Some("1.33.1".to_owned()),
             to: Some(version.to_owned()),

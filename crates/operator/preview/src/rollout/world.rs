@@ -35,6 +35,8 @@ pub(crate) struct Expected {
     pub(crate) differences: Option<Vec<String>>,
     /// The cluster-wide settings that differ.
     pub(crate) settings: Vec<SettingChange>,
+    /// The changed files for which Kubernetes restarts.
+    pub(crate) startup_files: Vec<String>,
     /// The Kubernetes version of the running system.
     pub(crate) from: Option<String>,
     /// The Kubernetes version of the new system.

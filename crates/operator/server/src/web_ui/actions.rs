@@ -14,7 +14,6 @@ use nico_api::etcd_backup::Trigger;
 use nico_api::names::MachineName;
 use nico_api::{EtcdBackup, GitSync, KubernetesCluster, git_sync, netboot};
 use nico_clusters::plan::rollback::{self, Proposal};
-use nico_clusters::report::text::short;
 use nico_enrolment::edits::{self, Editable, edit};
 use nico_enrolment::{Destination, Error, Fleet, kubeconfig};
 use nico_runtime::causes::chain;
@@ -508,11 +507,9 @@ pub(super) fn propose_rollback(
     }
     let to = Some(fields.field("to")).filter(|it| !it.is_empty());
     let proposal = rollback::propose(cluster, to).map_err(refused)?;
-    match &proposal.downgrade {
-        Some((from, to)) => Err(refused(format!(
-            "commit {} would downgrade Kubernetes from {from} to {to}, which may corrupt etcd's data; push a fix \
-             instead, or back up etcd and run `nico rollback --allow-downgrade`",
-            short(proposal.target.name())
+    match proposal.danger(cluster) {
+        Some(danger) => Err(refused(format!(
+            "{danger}; push a fix instead, or back up etcd and run `nico rollback --allow-downgrade`"
         ))),
         None => Ok(proposal),
     }

@@ -5,7 +5,9 @@
 
 use kube::ResourceExt;
 use nico_api::KubernetesCluster;
-use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult, Rollback};
+use nico_api::kubernetes_cluster::{
+    HistoryEntry, HistoryResult, Irreversible, IrreversibleCause, Rollback,
+};
 use nico_api::stored::Stored;
 
 use super::commits;
@@ -25,6 +27,46 @@ pub struct Proposal {
     pub target: HistoryEntry,
     /// The current and the earlier Kubernetes version, if the history shows a downgrade.
     pub downgrade: Option<(String, String)>,
+}
+
+impl Proposal {
+    /// The gravest change since the target that cannot be rolled back, and of several the earliest.
+    #[doc(hidden)]
+    pub fn irreversible<'a>(&self, cluster: &'a KubernetesCluster) -> Option<&'a Irreversible> {
+        let history = cluster.status.iter().flat_map(|it| &it.history);
+        // A rollback that has succeeded has already undone what came before it.
+        let has_returned = |entry: &HistoryEntry| {
+            entry.rollback_of.is_some() && entry.result == HistoryResult::Succeeded
+        };
+        let undone = history.take_while(|entry| **entry != self.target && !has_returned(entry));
+        let marks = undone.filter_map(|entry| entry.irreversible.as_ref());
+        let marks = marks
+            .filter(|it| it.cause != IrreversibleCause::MinorVersion || self.downgrade.is_some());
+        marks.max_by_key(|it| it.cause)
+    }
+
+    /// The reason why the rollback needs `--allow-downgrade`. A critical setting waits for its approval instead.
+    #[doc(hidden)]
+    pub fn danger(&self, cluster: &KubernetesCluster) -> Option<String> {
+        let commit = short(self.target.name());
+        let change = self.irreversible(cluster);
+        let change = change.filter(|it| it.cause != IrreversibleCause::Setting);
+        let step = match &self.downgrade {
+            Some((from, to)) => {
+                format!("commit {commit} would downgrade Kubernetes from {from} to {to}")
+            }
+            None => format!("commit {commit} would downgrade Kubernetes"),
+        };
+        match (change, &self.downgrade) {
+            (Some(change), _) => Some(format!(
+                "{step}, but {}; {}",
+                change.why(),
+                change.way_back()
+            )),
+            (None, Some(_)) => Some(format!("{step}, which may corrupt etcd's data")),
+            (None, None) => None,
+        }
+    }
 }
 
 /// Returns the rollback in a cluster's annotation. If that is unreadable, the last one that the operator has accepted stays.

@@ -50,6 +50,8 @@ pub struct Host {
     pub is_nodeless: bool,
     /// The version of the API server, if the host has no Node that reports one.
     pub version: Option<String>,
+    /// The version of the data of the host's etcd member, unless no rollback could replace that etcd.
+    pub(crate) etcd_version: Option<(u32, u32)>,
     /// The result of checking the control plane on the host, for the health check and the status.
     pub(crate) control_plane: ControlPlane,
     /// The reason why the inspection has failed or the control plane is not ready, for messages.
@@ -136,6 +138,7 @@ impl Host {
                 .and_then(|it| Some((it.reboot?, it.finished_at.as_ref().map(|it| it.0)))),
             is_nodeless: view.is_nodeless,
             version: (view.is_nodeless.then(|| nodeless::version(inventory, name))).flatten(),
+            etcd_version: inventory.inspected(name).and_then(|it| it.etcd_version),
             control_plane: evidence.control_plane(),
             problem: evidence.problem(),
             components: inventory.observed.examinations.get(name).cloned(),

@@ -49,6 +49,8 @@ pub struct StagedRevision {
     pub differences: Option<Vec<String>>,
     /// The cluster-wide settings that differ from the running system.
     pub settings: Vec<SettingChange>,
+    /// The changed files for which Kubernetes restarts.
+    pub(crate) startup_files: Vec<String>,
 }
 
 /// The status of a NixosConfiguration that is not applied yet.
@@ -148,6 +150,7 @@ pub(crate) fn state_of(existing: &NixosConfiguration, ever_ran: bool) -> Configu
                 is_unchanged: staged.unchanged,
                 is_reboot_due,
                 settings: staged.settings,
+                startup_files: staged.startup_files,
                 differences: staged
                     .differences
                     .filter(|_| existing.spec.activation().action != ActivationAction::Boot),

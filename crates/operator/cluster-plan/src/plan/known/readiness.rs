@@ -1,7 +1,7 @@
 //! Determines the state and readiness of each machine of a cluster.
 
 use k8s_openapi::jiff::Timestamp;
-use nico_api::node_change::health_check::{Effect, Watch};
+use nico_api::node_change::health_check::Watch;
 use nico_api::node_change::{DrainKind, NodeChange};
 
 use nico_api::NixosConfiguration;
@@ -233,11 +233,6 @@ impl MachineState {
                 NodeState::NotQueried => self.configuration == ConfigurationState::Applied,
                 _ => self.is_fresh && self.record.health_check.has_passed(),
             }
-    }
-
-    /// Whether the machine has a previous spec, to which it can return without destroying data.
-    pub(crate) fn can_roll_back(&self) -> bool {
-        self.record.previous.is_some() && !self.record.has(Effect::Irreversible)
     }
 
     /// Whether a change has started, and its health check has not passed.

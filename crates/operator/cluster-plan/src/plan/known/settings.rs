@@ -61,3 +61,21 @@ pub(crate) fn find_outdated_workers(machines: &mut [MachineState]) {
         worker.has_old_settings = is_waiting && (is_changing || worker.record.has(Effect::Restart));
     }
 }
+
+/// A remark for each file for which Kubernetes is going to restart.
+pub(crate) fn restarts(machines: &[MachineState]) -> Vec<String> {
+    let files =
+        machines
+            .iter()
+            .filter(|it| it.updated)
+            .flat_map(|machine| match &machine.configuration {
+                ConfigurationState::Staged(staged) => &staged.startup_files[..],
+                _ => &[],
+            });
+    let remark = |file| {
+        format!(
+            "Kubernetes restarts on each node where {file} changes, because it reads that only when it starts"
+        )
+    };
+    BTreeSet::from_iter(files).into_iter().map(remark).collect()
+}

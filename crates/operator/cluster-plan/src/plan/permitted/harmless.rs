@@ -53,6 +53,7 @@ pub fn harm(strategy: &RolloutStrategy, machine: &MachineState) -> Option<Harm> 
         _ if machine.has_old_settings || !staged.settings.is_empty() => {
             Harm::Part("a setting of the cluster".to_owned())
         }
+        _ if !staged.startup_files.is_empty() => Harm::Part(staged.startup_files[0].clone()),
         _ if staged.is_reboot_due => Harm::Reboot,
         _ if machine
             .version_change()

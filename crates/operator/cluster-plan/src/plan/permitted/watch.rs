@@ -12,6 +12,7 @@ use super::input::RolloutInput;
 use super::stage::Stage;
 use crate::plan::known::etcd::Membership;
 use crate::plan::known::readiness::MachineState;
+use crate::plan::known::reversibility::{Occasion, can_roll_back};
 use crate::role::Role;
 
 /// The time in which systemd restarts a service that has stopped.
@@ -28,7 +29,8 @@ pub(crate) fn extension(input: &RolloutInput<'_>, machine: &MachineState) -> Opt
     let time = input.strategy.watch_time.map_or(WATCH_TIME, Into::into);
     let previous = machine.record.previous.as_ref()?;
     let is_reversible = input.strategy.on_failure == FailurePolicy::RollBackNode
-        && machine.watch()?.undo != Undo::Unsupported
+        && machine.watch().is_some()
+        && can_roll_back(machine, Occasion::Later)
         && machine.record.failure.is_none()
         && input.commit != Some(previous.reference.as_str());
     (is_reversible && !time.is_zero()).then_some(time)
@@ -76,12 +78,10 @@ pub(super) fn blocker(cluster: &ClusterState<'_>, machine: &MachineState) -> Opt
 /// Whether NICO may undo the machine's update after others have followed it.
 pub(crate) fn can_undo(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
     input.strategy.on_failure == FailurePolicy::RollBackNode
-        && machine.can_roll_back()
+        && can_roll_back(machine, Occasion::Later)
         && machine.is_up_to_date()
         && machine.host.is_available
-        && machine
-            .watch()
-            .is_some_and(|it| it.undo != Undo::Unsupported)
+        && machine.watch().is_some()
 }
 
 /// The time after which a node that is down is rolled back; `None` unless its host responds and its system may be the cause.

@@ -43,6 +43,17 @@ fn last_own(observed: &Observed) -> Option<&EtcdBackup> {
     last_good(observed).filter(|it| Some(it.time()) >= created)
 }
 
+/// The name of the last good backup from before a rollout that began at this time, or of the one that it has waited for.
+pub(crate) fn before(observed: &Observed, began: Option<Timestamp>) -> Option<String> {
+    let precedes =
+        |it: &EtcdBackup| it.spec.trigger == Trigger::Upgrade || Some(it.time()) <= began;
+    let last = observed
+        .backups
+        .iter()
+        .rfind(|it| it.is_good() && precedes(it));
+    last.map(ResourceExt::name_any)
+}
+
 /// The last backup that has ended, if it has failed.
 pub(super) fn last_failure(observed: &Observed) -> Option<&EtcdBackup> {
     let last = observed.backups.iter().rfind(|it| it.is_finished());

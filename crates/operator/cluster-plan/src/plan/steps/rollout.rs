@@ -364,6 +364,7 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
             )
             .chain(health::remarks(&planner.cluster))
             .chain(drain::remarks(input))
+            .chain(crate::plan::known::settings::restarts(input.machines))
             .collect(),
         disturbed: recovery::records(&planner.cluster),
         moves: planner.moves,

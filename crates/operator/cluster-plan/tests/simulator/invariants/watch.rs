@@ -73,6 +73,7 @@ pub(super) fn of_plan(
     plan: &Plan,
 ) -> Result<(), String> {
     for action in &plan.actions {
+        rollback_can_read_etcd(world, number, observed, action)?;
         let Action::UpdateConfiguration(update) = action else {
             continue;
         };
@@ -112,5 +113,35 @@ pub(super) fn of_plan(
             "{next} is updated while {down} is down after its own update"
         )),
         None => Ok(()),
+    }
+}
+
+/// No member whose host has reported the version of etcd's data is rolled back to an older etcd.
+fn rollback_can_read_etcd(
+    world: &World,
+    number: usize,
+    observed: &Observed,
+    action: &Action,
+) -> Result<(), String> {
+    let Action::RollBackConfiguration { configuration, .. } = action else {
+        return Ok(());
+    };
+    let (machine, minor) = (
+        machine_of(configuration),
+        world.commit_of(configuration).minor,
+    );
+    let is_reported = observed
+        .inspections
+        .get(&machine)
+        .is_some_and(|it| it.as_ref().is_ok_and(|it| it.etcd_version.is_some()));
+    let has_upgraded = world.hosts[&machine]
+        .system
+        .iter()
+        .any(|it| it.commit.minor > minor);
+    match is_reported && has_upgraded && world.clusters[number].etcd_minor > Some(minor) {
+        true => Err(format!(
+            "{machine} is rolled back to an etcd that cannot read its data"
+        )),
+        false => Ok(()),
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use nico_api::comparison::ChangedFiles;
-use nico_api::kubernetes_cluster::HistoryResult;
+use nico_api::kubernetes_cluster::{HistoryResult, IrreversibleCause};
 use nico_api::node_change::{FailedStep, Failure};
 
 use super::{K0s, K3s, Kubeadm, run, world_after};
@@ -195,5 +195,36 @@ fn a_kernel_can_follow_a_harmless_commit_at_any_moment() {
             ];
             super::play(&setup, &events, Situation::TrialPassed);
         }
+    }
+}
+
+#[test]
+fn a_server_is_rolled_back_only_until_etcd_has_been_upgraded() {
+    // The upgrade breaks the API server of the first or the last server to get it.
+    for (broken, expected) in [(1, None), (0, Some(IrreversibleCause::EtcdUpgraded))] {
+        let mut world = world_after(
+            &Setup::one_cluster(K3s, 3, 1),
+            &[Event::Push(0, Quality::Upgrade)],
+        );
+        world.commits.last_mut().unwrap().quality = Quality::Breaks {
+            component: Component::ApiServer,
+            machine: Some(broken),
+            after: 0,
+        };
+        super::power::play(&mut world, &[run(120, 10)]);
+        let status = world.clusters[0].object.status.clone().unwrap();
+        let entry = &status.history[0];
+        assert_eq!(entry.result, HistoryResult::Failed);
+        assert_eq!(
+            entry.irreversible.as_ref().map(|it| it.cause),
+            expected,
+            "{}",
+            world.recent_log()
+        );
+        let system = world.hosts.values().nth(broken).unwrap().system.as_ref();
+        assert_eq!(
+            systems(&system.unwrap().spec.reference),
+            usize::from(expected.is_some())
+        );
     }
 }

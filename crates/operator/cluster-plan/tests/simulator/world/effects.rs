@@ -63,6 +63,7 @@ impl World {
             Event::FailOperation => self.fails_next_operation = true,
             Event::Probe => {
                 self.run_shutdown_timers();
+                self.agree_on_etcd_versions();
                 self.probe_machines();
                 self.drive_power()?;
             }

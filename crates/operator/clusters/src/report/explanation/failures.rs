@@ -1,8 +1,11 @@
 //! The notices about changes that have failed.
 
+use std::time::Duration;
+
 use kube::ResourceExt;
+use nico_api::duration::has_elapsed;
 use nico_api::explanation::{Level, Notice};
-use nico_api::kubernetes_cluster::Phase;
+use nico_api::kubernetes_cluster::{HistoryEntry, Irreversible, Phase};
 use nico_api::node_change::FailedStep;
 use nico_api::reason::{ClusterReason, ConfigurationReason};
 
@@ -10,7 +13,8 @@ use super::grouping::{Group, group};
 use super::{Subject, listed};
 use crate::report::cause::Cause;
 use crate::report::lane::{Failure, Lane, Stage};
-use crate::report::text::short;
+use crate::report::machine_state::MachineState;
+use crate::report::text::{sentence, short};
 
 /// The changes that have failed.
 pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
@@ -31,7 +35,55 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
             )
     };
     let groups = group(subject, failures, is_same).into_iter();
-    groups.map(|it| of_change(subject, it)).collect()
+    let notices = Vec::from_iter(groups.map(|it| of_change(subject, it)));
+    match notices.is_empty() {
+        true => Vec::from_iter(of_irreversible_update(subject)),
+        false => notices,
+    }
+}
+
+/// The last deployment, if it cannot be rolled back.
+fn irreversible<'a>(subject: &Subject<'a>) -> Option<(&'a HistoryEntry, &'a Irreversible)> {
+    let entry = subject.cluster.status.as_ref()?.history.first()?;
+    Some((entry, entry.irreversible.as_ref()?))
+}
+
+/// Says why the watch after an update leaves alone a control plane node that has gone down.
+fn of_irreversible_update(subject: &Subject<'_>) -> Option<Notice> {
+    let (entry, change) = irreversible(subject)?;
+    let time = subject.cluster.spec.rollout().watch_time;
+    let time = time.map_or(Duration::from_mins(10), Into::into);
+    let is_watched =
+        (entry.finished_at.as_ref()).is_none_or(|it| !has_elapsed(it.0, time, subject.now));
+    // The lanes begin with the control plane.
+    let lanes = subject
+        .lanes
+        .iter()
+        .take(subject.report.control_plane.machines.len());
+    let down = lanes.filter(|lane| {
+        lane.is_applied
+            && matches!(
+                lane.machine.state,
+                MachineState::NotReady | MachineState::Unknown
+            )
+    });
+    let machines = Vec::from_iter(down.map(|it| it.machine.name.clone()));
+    (is_watched && !machines.is_empty()).then(|| Notice {
+        level: Level::Warning,
+        reason: "UpdateIrreversible".to_owned(),
+        what: format!(
+            "the update of {} to {} is not rolled back",
+            listed(&machines),
+            short(entry.name())
+        ),
+        cause: change.why().to_owned(),
+        next_step: format!(
+            "If the commit is at fault, push a fix. {}",
+            sentence(&change.way_back())
+        ),
+        machines,
+        ..Notice::default()
+    })
 }
 
 fn of_change(subject: &Subject<'_>, mut group: Group<'_, &Failure>) -> Notice {
@@ -77,6 +129,13 @@ fn of_change(subject: &Subject<'_>, mut group: Group<'_, &Failure>) -> Notice {
         _ if let Some(reset) = reset => reset_advice(subject, &reset.name_any()),
         _ if !has_stopped => {
             "NICO retries by itself. If the cause is in the flake, push a fix.".to_owned()
+        }
+        Stage::Activate | Stage::Verify if let Some((_, change)) = irreversible(subject) => {
+            format!(
+                "The update cannot be undone, because {}. Push a fix, or retry with {retry}. {}",
+                change.why(),
+                sentence(&change.way_back())
+            )
         }
         _ if failure.is_interrupted && is_late => format!(
             "If the node recovers after its rollback, NICO takes the commit back everywhere. Otherwise repair the node, and retry with {retry}."

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use nico_api::names::StorePath;
 use nico_api::node_change::NodeChange;
 use nico_api::node_change::health_check::Effect;
+use nico_distribution::settings;
 use nico_ssh::Session;
 
 use super::copying::Copied;
@@ -31,12 +32,20 @@ impl Run<'_> {
         copied: Copied,
         system: &StorePath,
     ) -> Result<(), StepError> {
-        if NodeChange::without_previous(self.configuration).has(Effect::KeepsToken) {
+        let change = NodeChange::without_previous(self.configuration);
+        if change.has(Effect::KeepsToken) {
             host::cluster::keep_token(&copied.session, system, copied.files.as_deref()).await?;
+        }
+        // Only in its turn has a node the permit to restart Kubernetes, and a health check.
+        let mut restart = None;
+        if change.changing_since.is_some() {
+            let [old, new] = host::cluster::settings_of(&copied.session, system).await?;
+            restart = settings::restart(&old, &new);
         }
         let name = self.name();
         let activation = Activation {
             files: copied.files.as_deref(),
+            restarts: restart.map(|it| it.unit),
             ..self.activation(&name, system)
         };
         let host_request = HostRequest::Activate(activation);
@@ -71,6 +80,7 @@ impl Run<'_> {
             boot_timeout: request.boot_timeout,
             reboots_after_lockout: self.configuration.reboots_after_lockout(),
             files: None,
+            restarts: None,
         }
     }
 

@@ -8,6 +8,7 @@ use nico_api::nixos_configuration::StagedSystem;
 use nico_api::nixos_configuration::conditions::ACTIVATED;
 use nico_api::node_change::NodeChange;
 use nico_api::node_change::health_check::Effect;
+use nico_distribution::settings;
 use nico_runtime::events::{Event, EventKind};
 use nico_ssh::{ConnectError, Session};
 
@@ -39,15 +40,19 @@ impl Run<'_> {
     ) -> Result<StagedSystem, StepError> {
         let (nix, system) = (&self.reconciler.nix, &built.system);
         let (unchanged, mut differences) = (self.attempt.changes_nothing(system), None);
-        let mut settings = vec![];
+        let (mut changes, mut restart) = (vec![], None);
         if !unchanged {
             let session = self.connect().await?;
             let (shipment, host) = self.assess(built, &session).await?;
             self.copy_checked(built, shipment, &host, &session, workspace)
                 .await?;
             differences = host::differences(&session, system).await;
-            if self.attempt.machine.label(ROLE) == Some("control-plane") {
-                settings = host::cluster::changed_settings(&session, system).await?;
+            if let Some(role) = self.attempt.machine.label(ROLE) {
+                let [old, new] = host::cluster::settings_of(&session, system).await?;
+                restart = settings::restart(&old, &new);
+                if role == "control-plane" {
+                    changes = settings::changes(&old, &new);
+                }
             }
             host::staged::record(&session, system, &built.boot).await;
             self.keep(session);
@@ -55,7 +60,8 @@ impl Run<'_> {
         Ok(StagedSystem {
             unchanged,
             differences,
-            settings,
+            settings: changes,
+            startup_files: restart.map(|it| it.files).unwrap_or_default(),
             commit: self.attempt.desired.commit.to_string(),
             system_path: system.to_string(),
             configuration_hash: Some(self.attempt.desired.configuration_hash.clone()),

@@ -1,22 +1,21 @@
 //! The steps before an activation that concern the host's cluster.
 
 use nico_api::names::StorePath;
-use nico_api::settings::SettingChange;
 use nico_distribution::{Distribution, script, settings};
 use nico_process::Redactor;
 use nico_ssh::Session;
 
 use super::{COMMAND_TIMEOUT, HostError, quote, run, run_script};
 
-/// Returns the cluster-wide settings in which a system on the host differs from the running one.
-pub(crate) async fn changed_settings(
+/// Returns the files that configure Kubernetes in the running system, and in another one on the host.
+pub(crate) async fn settings_of(
     session: &Session,
     system: &StorePath,
-) -> Result<Vec<SettingChange>, HostError> {
+) -> Result<[settings::Files; 2], HostError> {
     let (task, redactor) = ("read the settings of Kubernetes", Redactor::default());
     let script = script::read_settings(system.as_str());
     let stdout = run_script(session, task, &script, &[], COMMAND_TIMEOUT, &redactor).await?;
-    Ok(settings::changes_in(&stdout))
+    Ok(settings::files_in(&stdout))
 }
 
 /// Lets the next activation restart Kubernetes, unless that has been requested for this `change` before.

@@ -73,6 +73,9 @@ pub struct Record {
     pub has_script_failed: bool,
     /// Whether the failed system was kept because the host is an etcd member.
     pub is_kept_for_etcd: bool,
+    /// Whether the failed system was kept because it has raised the version of etcd's data.
+    #[doc(hidden)]
+    pub has_upgraded_etcd: bool,
     /// The error of the boot loader, if the rollback could not restore the boot default.
     pub boot_default_error: Option<String>,
     /// The reason why the system has become the boot default without a trial, although the host supports one.
@@ -226,6 +229,9 @@ format!("do not reboot the host, because its old boot default could not be resto
             "failed and was not rolled back, because the host has etcd data and no earlier \
              system with Kubernetes, so a rollback would stop or erase an etcd member. Push a \
              fix. Cause"
+        } else if self.has_upgraded_etcd {
+            "failed and was not rolled back, because it has upgraded etcd's data, with which the \
+             previous system cannot start. Push a fix. Cause"
         } else {
             "failed to activate completely and was not rolled back"
         };
@@ -336,6 +342,7 @@ pub(super) fn read(stdout: &str) -> HostState {
                 leftovers: fact("record.leftovers").map(nico_process::printable_line),
                 untried: fact("record.untried").map(str::to_owned),
                 is_kept_for_etcd: fact("record.stays") == Some("etcd"),
+                has_upgraded_etcd: fact("record.stays") == Some("upgrade"),
                 output: output.collect::<Vec<_>>().join("\n"),
             })
         }),

@@ -63,6 +63,7 @@ impl World<'_> {
             status.staged = Some(StagedSystem {
                 differences: expected.differences.clone(),
                 settings: expected.settings.clone(),
+                startup_files: expected.startup_files.clone(),
                 commit: spec.reference.clone(),
                 system_path: system_path.clone(),
                 kubernetes_version: expected.to.clone(),

@@ -3,14 +3,16 @@
 //! An entry changes only together with the conditions, so the list causes no status write of its own.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use nico_api::kubernetes_cluster::{HistoryEntry, HistoryFailure, HistoryResult};
+use nico_api::kubernetes_cluster::{HistoryEntry, HistoryFailure, HistoryResult, Irreversible};
 use nico_api::node_change::FailedStep;
 use nico_terminal::text::abridge;
 
 use super::Report;
 use crate::plan::desired::rollback;
 use crate::plan::known::history::last_status;
+use crate::plan::known::reversibility::{self, Occasion};
 use crate::plan::known::version::Version;
+use crate::plan::steps::backups;
 use crate::plan::steps::rollout::State;
 use crate::role::Role;
 
@@ -83,7 +85,33 @@ impl Report<'_> {
             entry.kubernetes_version = self.kubernetes_version().filter(|_| is_finished);
             entry.failure = self.cause().or(entry.failure.take());
         }
+        history[0].irreversible = self.irreversible(&history);
         history
+    }
+
+    /// The mark of the first entry. It stays, because the records of the nodes end with their updates.
+    fn irreversible(&self, history: &[HistoryEntry]) -> Option<Irreversible> {
+        let entry = &history[0];
+        let members = self.members(Role::ControlPlane);
+        let causes = members
+            .filter(|it| it.updated && !it.is_on_hold)
+            .filter_map(|member| {
+                let occasion = match member.record.changing_since {
+                    Some(_) => Occasion::OwnTurn,
+                    None => Occasion::Later,
+                };
+                reversibility::irreversible(member, occasion)
+            });
+        let cause = (causes.chain(entry.irreversible.as_ref().map(|it| it.cause))).max()?;
+        // A fix continues the change of the commit that has failed.
+        let earlier = history[1..].iter();
+        let unfinished = earlier.take_while(|it| it.result != HistoryResult::Succeeded);
+        let mut marks = [entry].into_iter().chain(unfinished);
+        let backup = match marks.find_map(|it| it.irreversible.as_ref()) {
+            Some(mark) => mark.backup.clone(),
+            None => backups::before(self.observed, entry.started_at.as_ref().map(|it| it.0)),
+        };
+        Some(Irreversible { cause, backup })
     }
 
     fn cause(&self) -> Option<HistoryFailure> {

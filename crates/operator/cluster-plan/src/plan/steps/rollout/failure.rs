@@ -17,6 +17,7 @@ use crate::plan::known::readiness::{ApplyError, ConfigurationState, MachineState
 use crate::role::Role;
 
 use super::health;
+use crate::plan::known::reversibility::{Occasion, can_roll_back};
 use crate::plan::permitted::cluster::RolloutNode;
 use crate::plan::permitted::gates;
 use crate::plan::permitted::input::RolloutInput;
@@ -92,7 +93,7 @@ pub(super) fn of_superseded(input: &RolloutInput<'_>, node: &RolloutNode<'_>) ->
     let is_stranded = !input.is_resolved
         && matches!(node.stage, Stage::Staging | Stage::Staged)
         && machine.awaits_health_check();
-    let may_undo = machine.can_roll_back()
+    let may_undo = can_roll_back(machine, Occasion::OwnTurn)
         && !machine.has_drifted
         && !input.paused
         && input.strategy.on_failure == FailurePolicy::RollBackNode;

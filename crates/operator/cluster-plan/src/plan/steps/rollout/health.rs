@@ -55,6 +55,10 @@ pub(super) fn check_for(cluster: &ClusterState<'_>, machine: &MachineState) -> H
     check.before = baseline::for_update(machine, input.strategy);
     check.watch = Some(Box::new(Watch {
         undo: undo(machine, check.harmless),
+        // If the update replaces an unfinished one, a rollback undoes both.
+        etcd_version: (machine.record.changing_since.and(machine.watch()))
+            .and_then(|it| it.etcd_version)
+            .or(machine.host.etcd_version),
         ..Watch::default()
     }));
     check

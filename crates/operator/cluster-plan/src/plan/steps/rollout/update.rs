@@ -7,6 +7,7 @@ use nico_api::node_change::{FailedStep, Failure, Phase};
 use super::phases::Task;
 use super::{Move, Planner, drain, failure, phases};
 use crate::plan::known::readiness::MachineState;
+use crate::plan::known::reversibility::{Occasion, can_roll_back};
 use crate::plan::permitted::input::RolloutInput;
 
 use crate::plan::permitted::cluster::RolloutNode;
@@ -108,7 +109,7 @@ pub(super) fn undo(planner: &mut Planner<'_>, machine: &MachineState) {
         return;
     };
     match input.strategy.on_failure {
-        FailurePolicy::RollBackNode if machine.can_roll_back() => {
+        FailurePolicy::RollBackNode if can_roll_back(machine, Occasion::OwnTurn) => {
             roll_back(planner, machine, failure);
         }
         // A failed activation is never retried by itself. The record lets the next rollout retry it.
