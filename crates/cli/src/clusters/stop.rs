@@ -10,7 +10,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use kube::api::{ListParams, Patch, PatchParams, PostParams};
 use nico_api::kubernetes_cluster::conditions::READY;
-use nico_api::kubernetes_cluster::{Phase, Stop, StopPhase};
+use nico_api::kubernetes_cluster::{KubernetesClusterStatus, Phase, Stop, StopPhase};
 use nico_api::machine_operation::{OperationPhase, OperationType};
 use nico_api::reason::ClusterReason;
 use nico_api::{
@@ -144,10 +144,9 @@ pub(crate) async fn stop(arguments: StopArguments) -> anyhow::Result<ExitCode> {
         "cannot stop {name}: no host was shut down"
     );
     let start = cluster.command("start");
-    let hangs = stop
-        .problems
-        .iter()
-        .any(|it| it.contains("has not powered off"));
+    // NICO's own host is still shutting down, and may take the server along at any moment.
+    let hanging = hanging_hosts(&management).await.unwrap_or_default();
+    let hangs = !stop.problems.is_empty() && !hanging.is_empty();
     Screen::new().say(&match hangs {
         true => format!(
             "{name} is stopped, but not all of its hosts are off. Run {start} to bring it back."
@@ -259,17 +258,7 @@ pub(crate) async fn start(arguments: StartArguments) -> anyhow::Result<ExitCode>
     )
     .await?;
     let mut operations = switch_on(&management, &stop).await?;
-    let is_back = |cluster: &KubernetesCluster| {
-        let planes = cluster
-            .status
-            .iter()
-            .flat_map(|it| it.control_plane.iter().chain(&it.data_plane));
-        planes
-            .flat_map(|it| &it.ready_machines)
-            .filter(|it| stop.hosts.contains_key(*it))
-            .count()
-            == stop.hosts.len()
-    };
+    let is_back = |cluster: &KubernetesCluster| cluster.status.iter().any(|it| are_back(&stop, it));
     let (limit, mut has_ended) = (Timestamp::now() + START_TIMEOUT, false);
     let cluster = follow(&management, name, limit + OPERATOR_DELAY, async |cluster| {
         report_failures(&management, &mut operations).await?;
@@ -293,6 +282,14 @@ pub(crate) async fn start(arguments: StartArguments) -> anyhow::Result<ExitCode>
     }
     screen.say(&format!("{name} has started."))?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// Whether each stopped host is ready. A commit may have removed one from the cluster since.
+fn are_back(stop: &Stop, status: &KubernetesClusterStatus) -> bool {
+    let planes = || status.control_plane.iter().chain(&status.data_plane);
+    let mut members =
+        (stop.hosts.keys()).filter(|name| status.applied_machines.contains_key(*name));
+    members.all(|name| planes().any(|plane| plane.ready_machines.contains(name)))
 }
 
 /// Requests power for the hosts that were shut down, and returns the names of the operations.
@@ -441,5 +438,26 @@ async fn follow(
             Screen::remark(&sentence(&printable(&shown)));
         }
         tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_start_waits_for_no_machine_that_has_left_the_cluster() {
+        let stop = serde_json::from_value(json!({"hosts": {"a": "1", "b": "1"}})).unwrap();
+        for (members, expected) in [
+            (json!({"a": "", "b": ""}), false),
+            (json!({"a": "", "c": ""}), true),
+        ] {
+            let plane = json!({"ready": 1, "total": 2, "updated": 2, "readyMachines": ["a"]});
+            let status = json!({"appliedMachines": members, "controlPlane": plane});
+            assert_eq!(
+                are_back(&stop, &serde_json::from_value(status).unwrap()),
+                expected
+            );
+        }
     }
 }

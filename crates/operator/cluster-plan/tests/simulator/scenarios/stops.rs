@@ -1,7 +1,9 @@
 //! `nico stop`, `nico start`, and the drain of one machine.
 
+use nico_api::MachineOperation;
 use nico_api::kubernetes_cluster::Phase;
 use nico_api::machine_operation::OperationType::{Maintenance, Reboot};
+use serde_json::json;
 
 use super::power::{blockers, cuts, is_ready, play};
 use super::{K0s, K3s, Kubeadm, push_that_breaks, run, world_after};
@@ -211,4 +213,20 @@ fn a_stop_is_canceled_on_all_hosts_or_on_none() {
     }
     outcomes.dedup();
     assert_eq!(outcomes, [(false, true), (true, true), (true, false)]);
+}
+
+#[test]
+fn a_host_that_goes_silent_while_it_gets_its_timer_is_started_with_the_others() {
+    let mut world = world_after(
+        &Setup::one_cluster(K3s, 3, 2),
+        &[Event::Stop(0), Event::OperateAll],
+    );
+    let on_worker = |it: &MachineOperation| it.spec.machine_ref.name == "m-003";
+    let status = json!({"phase": "Running", "bootId": "0"});
+    let schedule = world.operations.iter_mut().find(|it| on_worker(it));
+    schedule.unwrap().status = serde_json::from_value(status).unwrap();
+    play(&mut world, &[Event::Freeze(3), run(100, 3)]);
+    let stop = world.clusters[0].object.stop().unwrap();
+    assert_eq!(stop.problems, ["m-003 has not confirmed its shutdown"]);
+    assert_eq!(stop.hosts.len(), 5);
 }

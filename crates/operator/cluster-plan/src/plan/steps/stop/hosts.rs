@@ -67,6 +67,13 @@ impl<'a> Host<'a> {
         self.timer()?.status.as_ref()?.boot_id.as_ref()
     }
 
+    /// The ID of the boot in which the host was given a timer, if it has not answered. A timer that is overdue fires at once.
+    pub(super) fn unconfirmed_boot_id(self) -> Option<&'a String> {
+        let schedule = self.operation(ShutdownStep::Schedule);
+        let running = schedule.filter(|it| it.phase() == OperationPhase::Running)?;
+        running.status.as_ref()?.boot_id.as_ref()
+    }
+
     pub(super) fn runs_nico(self) -> bool {
         let status = self.timer().and_then(|it| it.status.as_ref());
         status.is_some_and(|it| it.own_host)

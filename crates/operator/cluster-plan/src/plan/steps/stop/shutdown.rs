@@ -120,15 +120,22 @@ fn finish(requests: &mut Requests<'_>) -> &'static str {
     } else if requests.is_before(POWER_OFF_END) && requests.hosts.iter().any(|it| it.is_not_off()) {
         return ACTIVITY;
     }
-    let mut problems = vec![];
+    let (mut problems, mut boot_ids) = (vec![], stop.hosts.clone());
     if lacks_backup(requests.observed, stop) {
         problems.push("etcd was not backed up".to_owned());
     }
     for host in requests.hosts.clone() {
         // A timer that started late could stop the host after the next start.
         requests.withdraw(host, Schedule);
-        if !stop.hosts.contains_key(host.name.as_str()) {
-            let (name, cause) = (host.name, host.report(Schedule));
+        let (name, cause) = (host.name, host.report(Schedule));
+        if boot_ids.contains_key(name.as_str()) {
+            continue;
+        }
+        // A start has to switch on a host that may be off.
+        if let Some(boot_id) = host.unconfirmed_boot_id() {
+            boot_ids.insert(name.to_string(), boot_id.clone());
+            problems.push(format!("{name} has not confirmed its shutdown"));
+        } else {
             problems.push(format!("{name} was not shut down: {cause}"));
         }
     }
@@ -138,7 +145,9 @@ fn finish(requests: &mut Requests<'_>) -> &'static str {
             .iter()
             .flat_map(|it| problems_of(*it, stop, now)),
     );
-    requests.record(|stop| (stop.stopped_at, stop.problems) = (Some(now), problems));
+    requests.record(|stop| {
+        (stop.stopped_at, stop.problems, stop.hosts) = (Some(now), problems, boot_ids)
+    });
     ACTIVITY
 }
 
