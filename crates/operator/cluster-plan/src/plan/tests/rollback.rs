@@ -3,6 +3,7 @@
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult};
 use nico_api::labels::{PAUSED, ROLLBACK};
+use serde_json::json;
 
 use super::{action_names, home, push};
 use crate::fixtures::World;
@@ -131,5 +132,44 @@ fn a_commit_is_chosen_by_its_prefix_and_a_downgrade_is_reported() {
     ] {
         let result = format!("{:?}", propose(&cluster, Some(to)).map(|it| it.downgrade));
         assert!(result.contains(expected), "{to}: {result}");
+    }
+}
+
+#[test]
+fn a_rollback_across_an_upgrade_of_etcd_names_the_backup() {
+    let mut cluster = established().observed.cluster;
+    let entry = |commit: &str, cause: Option<&str>, rollback_of: Option<&str>| {
+        let mark = cause.map(|it| json!({"cause": it, "backup": "home-1"}));
+        let entry = json!({"commit": commit, "result": "Succeeded", "irreversible": mark, "rollbackOf": rollback_of});
+        serde_json::from_value(entry).unwrap()
+    };
+    for (later, is_dangerous) in [
+        (vec![entry("b", Some("EtcdUpgraded"), None)], true),
+        (
+            vec![
+                entry("c", None, None),
+                entry("b", Some("EtcdUpgraded"), None),
+            ],
+            true,
+        ),
+        (vec![entry("b", Some("Setting"), None)], false),
+        (
+            vec![
+                entry("c", None, Some("b")),
+                entry("b", Some("EtcdUpgraded"), None),
+            ],
+            false,
+        ),
+        (vec![entry("b", None, None)], false),
+    ] {
+        let target = entry("a", Some("EtcdUpgraded"), None);
+        cluster.status.as_mut().unwrap().history = [later, vec![target]].concat();
+        let danger = propose(&cluster, Some("a")).unwrap().danger(&cluster);
+        assert_eq!(
+            danger.map(|it| it.ends_with("home-1")),
+            is_dangerous.then_some(true),
+            "{:?}",
+            cluster.status
+        );
     }
 }

@@ -124,18 +124,13 @@ fn of_change(subject: &Subject<'_>, mut group: Group<'_, &Failure>) -> Notice {
     let has_stopped = subject.report.phase == Some(Phase::Failed);
     let [retry, undo] =
         ["reconcile", "rollback"].map(|it| subject.command(it, &subject.report.name));
-    let can_roll_back = subject.report.running().is_some() && subject.report.rollback.is_none();
-    let next_step = match failure.stage {
+    let change = irreversible(subject).filter(|_| failure.stage >= Stage::Activate);
+    let can_roll_back =
+        subject.report.running().is_some() && subject.report.rollback.is_none() && change.is_none();
+    let mut next_step = match failure.stage {
         _ if let Some(reset) = reset => reset_advice(subject, &reset.name_any()),
         _ if !has_stopped => {
             "NICO retries by itself. If the cause is in the flake, push a fix.".to_owned()
-        }
-        Stage::Activate | Stage::Verify if let Some((_, change)) = irreversible(subject) => {
-            format!(
-                "The update cannot be undone, because {}. Push a fix, or retry with {retry}. {}",
-                change.why(),
-                sentence(&change.way_back())
-            )
         }
         _ if failure.is_interrupted && is_late => format!(
             "If the node recovers after its rollback, NICO takes the commit back everywhere. Otherwise repair the node, and retry with {retry}."
@@ -161,6 +156,12 @@ fn of_change(subject: &Subject<'_>, mut group: Group<'_, &Failure>) -> Notice {
         }
         _ => format!("Push a fix, or retry with {retry} if the cause was temporary."),
     };
+    if let Some((_, change)) = change {
+        let (why, way_back) = (change.why(), sentence(&change.way_back()));
+        next_step = format!(
+            "The control plane cannot be rolled back, because {why}. {next_step} {way_back}"
+        );
+    }
     let commit = short(subject.report.origin_of(&failure.commit));
     Notice {
         level: if has_stopped {

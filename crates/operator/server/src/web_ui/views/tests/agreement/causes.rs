@@ -159,6 +159,29 @@ fn each_cause_has_its_advice_and_a_host_that_is_down_comes_first() {
     }
 }
 
+#[test]
+fn a_server_that_fails_after_an_irreversible_update_gets_the_reason_and_the_backup() {
+    let notice_at = |finished_at| {
+        let mut case = Case::new();
+        case.view().nodes[0].ready = false;
+        let status = case.world.observed.cluster.status.as_mut().unwrap();
+        let mark = json!({"cause": "EtcdUpgraded", "backup": "home-1"});
+        status.history[0].irreversible = serde_json::from_value(mark).unwrap();
+        status.history[0].finished_at = serde_json::from_value(json!(at(finished_at))).unwrap();
+        let notices = notices(&case.snapshot());
+        notices
+            .into_iter()
+            .find(|it| it.reason == "UpdateIrreversible")
+    };
+    let notice = notice_at(900).unwrap();
+    assert_eq!(notice.machines, ["cp-01"]);
+    assert!(
+        notice.cause.contains("etcd") && notice.next_step.contains("home-1"),
+        "{notice:?}"
+    );
+    assert_eq!(notice_at(100), None);
+}
+
 /// Replaces every message, also within annotations. Equal messages get different texts.
 fn scramble(value: &mut Value, random: &mut DefaultHasher) {
     if let Value::Array(items) = value {
