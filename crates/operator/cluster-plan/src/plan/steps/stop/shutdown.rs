@@ -146,7 +146,7 @@ fn finish(requests: &mut Requests<'_>) -> &'static str {
             .flat_map(|it| problems_of(*it, stop, now)),
     );
     requests.record(|stop| {
-        (stop.stopped_at, stop.problems, stop.hosts) = (Some(now), problems, boot_ids)
+        (stop.stopped_at, stop.problems, stop.hosts) = (Some(now), problems, boot_ids);
     });
     ACTIVITY
 }
