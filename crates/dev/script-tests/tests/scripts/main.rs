@@ -4,6 +4,7 @@ mod budgets;
 mod check;
 mod crate_cache;
 mod demo;
+mod disk_space;
 mod install_packages;
 mod run_tests;
 mod without_root;
