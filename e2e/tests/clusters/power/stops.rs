@@ -63,10 +63,10 @@ async fn cancel_a_stop(cluster: &mut Cluster<'_>) -> Result<()> {
         systemctl daemon-reload";
     cluster.on("cp-01", delay)?;
     let stop = cluster.nico(&["stop", "home", "--yes", "--deadline=20m"]);
-    eventually("the worker's Pods have ended", async || {
-        cluster
-            .on("w-01", "cat /run/nico-shutdown/containers")
-            .map(Some)
+    // An earlier cancellation would have nothing to wait for, and could end before its notice is read.
+    eventually("k3s is stopping on the control plane", async || {
+        let check = "systemctl is-active k3s | grep -x deactivating";
+        cluster.on("cp-01", check).map(Some)
     })
     .await?;
     let cancel = cluster.nico(&["stop", "home", "--cancel"]);
