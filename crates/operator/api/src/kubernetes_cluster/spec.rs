@@ -407,6 +407,13 @@ impl RolloutStrategy {
         self.certificate_renewal_days
             .unwrap_or(self.before.unwrap_or_default().certificates_expiry_days)
     }
+
+    /// Returns `watchTime`, or its default.
+    #[doc(hidden)]
+    pub fn watch_time(&self) -> std::time::Duration {
+        self.watch_time
+            .map_or(std::time::Duration::from_mins(10), Into::into)
+    }
 }
 
 impl Default for RolloutStrategy {

@@ -21,12 +21,9 @@ const RESTART: Duration = Duration::from_secs(10);
 /// The time in which a running Kubernetes recovers from an outage of the network.
 const RECONNECTION: Duration = Duration::from_secs(60);
 
-/// The default of `rollout.watchTime`.
-const WATCH_TIME: Duration = Duration::from_mins(10);
-
 /// The time for which a node stays under watch after its rollout; `None` if no earlier commit could replace its system.
 pub(crate) fn extension(input: &RolloutInput<'_>, machine: &MachineState) -> Option<Duration> {
-    let time = input.strategy.watch_time.map_or(WATCH_TIME, Into::into);
+    let time = input.strategy.watch_time();
     let previous = machine.record.previous.as_ref()?;
     let is_reversible = input.strategy.on_failure == FailurePolicy::RollBackNode
         && machine.watch().is_some()

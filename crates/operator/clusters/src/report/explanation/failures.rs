@@ -1,7 +1,5 @@
 //! The notices about changes that have failed.
 
-use std::time::Duration;
-
 use kube::ResourceExt;
 use nico_api::duration::has_elapsed;
 use nico_api::explanation::{Level, Notice};
@@ -51,8 +49,7 @@ fn irreversible<'a>(subject: &Subject<'a>) -> Option<(&'a HistoryEntry, &'a Irre
 /// Says why the watch after an update leaves alone a control plane node that has gone down.
 fn of_irreversible_update(subject: &Subject<'_>) -> Option<Notice> {
     let (entry, change) = irreversible(subject)?;
-    let time = subject.cluster.spec.rollout().watch_time;
-    let time = time.map_or(Duration::from_mins(10), Into::into);
+    let time = subject.cluster.spec.rollout().watch_time();
     let is_watched =
         (entry.finished_at.as_ref()).is_none_or(|it| !has_elapsed(it.0, time, subject.now));
     // The lanes begin with the control plane.

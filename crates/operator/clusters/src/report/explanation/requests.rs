@@ -57,13 +57,12 @@ pub(super) fn stop(subject: &Subject<'_>) -> Option<Notice> {
         reason: reason.clone(),
         what: match phase {
             Some(StopPhase::Canceling | StopPhase::Resuming) => "the stop is canceled".to_owned(),
+            // This message also names any host that did not power off.
+            _ if reason == ClusterReason::Stopped.as_str() => subject.stop()?.message.clone(),
             _ => format!("the cluster is {}", reason.to_lowercase()),
         },
         cause: match ClusterReason::parse(reason)? {
-            ClusterReason::Stopped => {
-                let hanging = subject.stop()?.message.split_once(", but ");
-                hanging.map(|it| it.1.to_owned()).unwrap_or_default()
-            }
+            ClusterReason::Stopped => String::new(),
             _ => subject.stop()?.message.clone(),
         },
         machines: subject.report.members().map(|it| it.name.clone()).collect(),

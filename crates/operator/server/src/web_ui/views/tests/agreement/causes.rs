@@ -182,6 +182,27 @@ fn a_server_that_fails_after_an_irreversible_update_gets_the_reason_and_the_back
     assert_eq!(notice_at(100), None);
 }
 
+#[test]
+fn the_notice_of_a_stopped_cluster_names_a_host_that_did_not_power_off() {
+    let message = "the cluster is stopped, but w-01 did not power off";
+    let mut snapshot = Case::new().snapshot();
+    let mut cluster = snapshot.clusters.get("default", "home").unwrap().clone();
+    let status = cluster.status.as_mut().unwrap();
+    condition::set(
+        &mut status.conditions,
+        "Ready",
+        ConditionStatus::False,
+        "Stopped",
+        message,
+        None,
+        at(900),
+    );
+    snapshot.clusters = Known::of([cluster]);
+    let notices = notices(&snapshot);
+    let notice = notices.iter().find(|it| it.reason == "Stopped").unwrap();
+    assert_eq!((&*notice.what, &*notice.cause), (message, ""));
+}
+
 /// Replaces every message, also within annotations. Equal messages get different texts.
 fn scramble(value: &mut Value, random: &mut DefaultHasher) {
     if let Value::Array(items) = value {
