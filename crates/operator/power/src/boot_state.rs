@@ -3,6 +3,7 @@
 use nico_api::machine::Plug;
 
 use crate::answer::BootState;
+use crate::error::Error;
 use crate::plug::{read_field, with_command};
 use crate::web::Web;
 
@@ -11,6 +12,8 @@ struct Setting {
     url: String,
     field: &'static str,
     unsafe_values: &'static [&'static str],
+    /// The value of a field that the device omits, and another field that shows that it has answered.
+    default: Option<(&'static str, &'static str)>,
     /// The safe value, as the manual has it.
     remedy: &'static str,
 }
@@ -30,20 +33,34 @@ fn settings(state_url: &str) -> Vec<Setting> {
                 url: format!("{base}/rpc/Switch.GetConfig?id={relay}"),
                 field: "initial_state",
                 unsafe_values: &["off", "match_input"],
+                default: None,
                 remedy: "restore_last",
             },
             Setting {
                 url: format!("{base}/settings/relay/{relay}"),
                 field: "default_state",
                 unsafe_values: &["off", "switch"],
+                default: None,
                 remedy: "last",
             },
         ];
+    }
+    if let Some(guest) =
+        (state_url.strip_suffix("/status/current")).filter(|it| it.contains("/api2/json/"))
+    {
+        return vec![Setting {
+            url: format!("{guest}/config"),
+            field: "data.onboot",
+            unsafe_values: &["0"],
+            default: Some(("0", "data.digest")),
+            remedy: "1",
+        }];
     }
     Vec::from_iter(with_command(state_url, "PowerOnState").map(|url| Setting {
         url,
         field: "PowerOnState",
         unsafe_values: &["0", "2"],
+        default: None,
         remedy: "3",
     }))
 }
@@ -51,7 +68,7 @@ fn settings(state_url: &str) -> Vec<Setting> {
 pub(crate) async fn read(web: &Web, plug: &Plug) -> BootState {
     for setting in settings(&plug.state_url) {
         let Setting { field, remedy, .. } = setting;
-        match read_field(web, plug, &setting.url, field).await {
+        match value_of(web, plug, &setting).await {
             Ok(Some(value)) if setting.unsafe_values.contains(&&*value) => {
                 return BootState::Unsafe(format!(
                     "its {field} is {value}, and should be {remedy}"
@@ -63,4 +80,13 @@ pub(crate) async fn read(web: &Web, plug: &Plug) -> BootState {
         }
     }
     BootState::NoneUnsafe
+}
+
+async fn value_of(web: &Web, plug: &Plug, setting: &Setting) -> Result<Option<String>, Error> {
+    let value = read_field(web, plug, &setting.url, setting.field).await?;
+    let (None, Some((default, other_field))) = (&value, setting.default) else {
+        return Ok(value);
+    };
+    let answer = read_field(web, plug, &setting.url, other_field).await?;
+    Ok(answer.map(|_| default.to_owned()))
 }

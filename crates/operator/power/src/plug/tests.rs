@@ -176,6 +176,25 @@ async fn a_plug_that_stays_off_after_its_restart_is_found() {
             false,
         ),
         ("ESPHome", "", json!({"PowerOnState": 0}), false),
+        (
+            "Proxmox",
+            "121/config",
+            json!({"data": {"digest": "a"}}),
+            true,
+        ),
+        (
+            "Proxmox",
+            "121/config",
+            json!({"data": {"digest": "a", "onboot": 0}}),
+            true,
+        ),
+        (
+            "Proxmox",
+            "121/config",
+            json!({"data": {"digest": "a", "onboot": 1}}),
+            false,
+        ),
+        ("Proxmox", "121/config", json!({"data": null}), false),
     ] {
         let url = serve(
             move |request, _| match request.uri.to_string().ends_with(path) {
