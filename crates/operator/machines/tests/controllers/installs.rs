@@ -485,6 +485,13 @@ async fn a_mistake_in_the_flake_is_found_before_the_installation_starts() {
         "DiskLayoutInvalid",
         format!("{script} throw \"which disk\"; x ="),
     );
+    let luks = |key| {
+        format!("config.disko.devices.disk.main.content = {{ type = \"luks\"; {key}; }}; {script}")
+    };
+    let (prompt, key_file) = (
+        luks("askPassword = true"),
+        luks("passwordFile = \"/tmp/disk.key\""),
+    );
     for (from, to, reason, expected) in [
         (script, "unused =", invalid, "disko"),
         (script, &throw, invalid, "which disk"),
@@ -499,6 +506,13 @@ async fn a_mistake_in_the_flake_is_found_before_the_installation_starts() {
             &platform,
             "InstallRefused",
             "set nixpkgs.hostPlatform",
+        ),
+        (script, &prompt, "InstallRefused", "asks for a passphrase"),
+        (
+            script,
+            &key_file,
+            "InstallRefused",
+            "reads a key from /tmp/disk.key",
         ),
     ] {
         repository.write("hosts/flake.nix", &good.replace(from, to));
