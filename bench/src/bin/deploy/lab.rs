@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -11,6 +12,7 @@ use kube::api::{Patch, PatchParams};
 use kube::runtime::wait::await_condition;
 use kube::{Api, Client, Resource};
 use nico_sandbox::Sandbox;
+use nico_sandbox::kubeadm::Kubeadm;
 use nico_sandbox::stack::Stack;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -26,6 +28,8 @@ pub struct Lab {
     pub hosts: BTreeMap<String, SocketAddr>,
     pub ssh: Link,
     pub api: Link,
+    /// The real Kubernetes that takes the place of the simulated k3s, which runs no Pods.
+    pub kubeadm: Option<Kubeadm>,
 }
 
 pub trait Kind:
@@ -49,9 +53,14 @@ impl<
 }
 
 impl Lab {
-    pub async fn start(arguments: &Arguments) -> Result<Self> {
+    /// `operator` replaces the binary that is measured, for the operator alone.
+    pub async fn start(arguments: &Arguments, operator: Option<&Path>) -> Result<Self> {
         let names = Vec::from_iter((0..arguments.hosts).map(|it| format!("h-{it:03}")));
         let mut sandbox = Sandbox::create(&nico_bench::spawn::nico(arguments.nico.as_deref())?)?;
+        let kubeadm = arguments.pods.map(|_| Kubeadm::detect()).transpose()?;
+        if let Some(kubeadm) = &kubeadm {
+            block_in_place(|| kubeadm.install(&mut sandbox))?;
+        }
         block_in_place(|| {
             sandbox.add_hosts(&Vec::from_iter(names.iter().map(String::as_str).zip(11..)))
         })?;
@@ -66,8 +75,12 @@ impl Lab {
             hosts: BTreeMap::new(),
             ssh: Link::new(arguments.slow_link),
             api: Link::default(),
+            kubeadm,
         };
 
+        if let Some(binary) = operator {
+            lab.stack.set_operator_binary(binary.canonicalize()?);
+        }
         if arguments.idle.is_none() {
             lab.start_operator().await?;
         }

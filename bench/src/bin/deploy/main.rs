@@ -5,6 +5,7 @@ mod idle;
 mod lab;
 mod link;
 mod rollout;
+mod workloads;
 
 use std::path::PathBuf;
 
@@ -34,6 +35,12 @@ struct Arguments {
     /// Measure `nico server` for this long while its cluster is idle. Needs strace.
     #[arg(long, value_name = "SECONDS", requires = "cluster")]
     idle: Option<u32>,
+    /// Measure a rollout that drains every node, with this many Pods in the cluster. Needs kubeadm and iptables.
+    #[arg(long, value_name = "N", requires = "cluster", conflicts_with = "idle", value_parser = clap::value_parser!(u32).range(workloads::RUNNING_PODS..))]
+    pods: Option<u32>,
+    /// Another binary of NICO, whose operator repeats the rollout of --pods.
+    #[arg(long, value_name = "FILE", requires = "pods")]
+    previous: Option<PathBuf>,
     /// Number of further systemd units on each host, which has about 40.
     #[arg(long, value_name = "N", default_value_t = 0)]
     units: u16,
@@ -52,11 +59,14 @@ fn main() -> Result<()> {
         bail!("{missing}");
     }
     tokio::runtime::Runtime::new()?.block_on(until_signal(async {
-        let lab = lab::Lab::start(&arguments).await?;
+        let lab = lab::Lab::start(&arguments, None);
         let table = match arguments.cluster {
-            true if let Some(seconds) = arguments.idle => idle::measure(&lab, seconds).await?,
-            true => rollout::measure(&lab, &arguments).await?,
-            false => closure::measure(&lab, &arguments).await?,
+            true if let Some(pods) = arguments.pods => workloads::measure(&arguments, pods).await?,
+            true if let Some(seconds) = arguments.idle => {
+                idle::measure(&lab.await?, seconds).await?
+            }
+            true => rollout::measure(&lab.await?, &arguments).await?,
+            false => closure::measure(&lab.await?, &arguments).await?,
         };
         println!("{table}");
         Ok(())

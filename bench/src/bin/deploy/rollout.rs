@@ -76,11 +76,15 @@ pub async fn roll_out(lab: &Lab) -> Result<[f64; 3]> {
         repository.commit("Change a file")?,
         names.split_at(names.len().min(3)),
     );
-    let cluster = json!({"metadata": {"annotations": {RECONCILE_AT: commit}}, "spec": {
+    let mut cluster = json!({"metadata": {"annotations": {RECONCILE_AT: commit}}, "spec": {
         "gitRepo": repository.url(), "configurationSubdir": SUBDIRECTORY, "secretDelivery": "Host", "deliverSshKey": false,
         "controlPlane": {"machines": control_plane}, "dataPlane": {"machines": workers},
-        "rollout": {"reboot": "IfNeeded", "harmlessChanges": {}},
+        "rollout": {"reboot": "IfNeeded", "harmlessChanges": {}, "waitForWorkloads": "10m"},
     }});
+    if lab.kubeadm.is_some() {
+        let address = lab.stack.sandbox().network().virtual_ip();
+        cluster["spec"]["controlPlaneEndpoint"] = json!({"host": address, "virtualIP": true});
+    }
     let written = writes(lab).await?;
     let (started, [_, read]) = (Instant::now(), lab.api.megabytes().await);
     lab.apply::<KubernetesCluster>("home", cluster).await?;

@@ -146,8 +146,12 @@ async fn a_removal_is_finished_without_git() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "run it with ./scripts/test --long"]
-async fn k0s_workers_follow_a_new_controller() -> Result<()> {
-    Cluster::run(Kind::SingleK0s, &["w-01"], steps::restore_onto_new_machines).await
+async fn k0s_workers_follow_a_new_profile_and_a_new_controller() -> Result<()> {
+    Cluster::run(Kind::SingleK0s, &["w-01"], async |cluster| {
+        super::settings::change_a_worker_profile(cluster).await?;
+        steps::restore_onto_new_machines(cluster).await
+    })
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -71,6 +71,7 @@ pub struct Stack {
     apiserver: Daemon,
     environment: Vec<(String, String)>,
     operator_kubeconfig: Option<PathBuf>,
+    operator_binary: Option<PathBuf>,
     sandbox: Sandbox,
 }
 
@@ -116,6 +117,7 @@ impl Stack {
                 .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
                 .collect(),
             operator_kubeconfig: None,
+            operator_binary: None,
             sandbox,
         })
     }
@@ -156,6 +158,7 @@ impl Stack {
             apiserver: server,
             environment: vec![],
             operator_kubeconfig: None,
+            operator_binary: None,
             sandbox,
         })
     }
@@ -163,6 +166,12 @@ impl Stack {
     /// Lets the operator use another kubeconfig than the administrator's when it starts.
     pub fn set_operator_kubeconfig(&mut self, kubeconfig: PathBuf) {
         self.operator_kubeconfig = Some(kubeconfig);
+    }
+
+    /// Lets the operator start from another binary than the hosts and the API server.
+    #[doc(hidden)]
+    pub fn set_operator_binary(&mut self, binary: PathBuf) {
+        self.operator_binary = Some(binary);
     }
 
     /// Starts the operator; returns when it says that it is ready. Does nothing when it runs.
@@ -179,7 +188,7 @@ impl Stack {
             .unwrap_or_else(|| self.kubeconfig());
         let mut command = on_management_host(&self.sandbox)?;
         command
-            .arg(self.sandbox.nico())
+            .arg((self.operator_binary.as_deref()).unwrap_or(self.sandbox.nico()))
             .arg("operator")
             .env("KUBECONFIG", kubeconfig)
             .env(
