@@ -603,8 +603,8 @@ spec:
                 type: object
               conditions:
                 description: >-
-                  Conditions `Reachable`, `HardwareInspected`, `Ready`, `NeedsCleanup` and
-                  `Duplicate`.
+                  Conditions `Reachable`, `HardwareInspected`, `Ready`, `NeedsCleanup`,
+                  `Duplicate` and `RunsNico`.
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API

@@ -9,6 +9,9 @@
 let
   inherit (lib) mkOption types;
   cfg = config.services.nico-server;
+  data = "/var/lib/nico/server";
+  isServer = name: config.services.${name}.enable or false && config.services.${name}.role == "server";
+  hasApiServer = isServer "k3s" || isServer "rke2";
 in
 {
   options.services.nico-server = {
@@ -21,14 +24,21 @@ in
       type = types.package;
       description = "The package that provides `bin/nico`.";
     };
+    onNode = mkOption {
+      type = types.bool;
+      default = false;
+      description = "Whether the host is a node that this server manages. The server then avoids the ports of Kubernetes, opens its own, and starts only once `nico server move` has brought its data.";
+    };
     port = mkOption {
       type = types.port;
-      default = 6443;
+      default = if cfg.onNode || hasApiServer then 6483 else 6443;
+      defaultText = "6483 with `onNode` or beside a server of k3s or RKE2, and otherwise 6443";
       description = "Port of the API server and the web UI.";
     };
     openFirewall = mkOption {
       type = types.bool;
-      default = false;
+      default = cfg.onNode;
+      defaultText = "the value of `onNode`";
       description = "Whether to open the port in the firewall.";
     };
     ageKeyFile = mkOption {
@@ -55,6 +65,12 @@ in
       wants = [ "network-online.target" ];
       after = [ "network-online.target" ];
       startLimitIntervalSec = 0;
+      unitConfig = lib.optionalAttrs cfg.onNode {
+        ConditionPathExists = [
+          "|${data}/objects"
+          "|${data}/arrival.jsonl"
+        ];
+      };
       path = [
         config.nix.package
         pkgs.git
@@ -64,6 +80,11 @@ in
         pkgs.openssh
         pkgs.zstd
       ];
+      # The defaults are also those of programs in a node's network, such as kube-router.
+      environment = lib.optionalAttrs cfg.onNode {
+        METRICS_PORT = lib.mkDefault "6484";
+        HEALTH_CHECK_PORT = lib.mkDefault "6485";
+      };
       serviceConfig = {
         Type = "exec";
         ExecStart = utils.escapeSystemdExecArgs (
@@ -78,6 +99,9 @@ in
         );
         Restart = "always";
         RestartSec = 5;
+        # The server has moved to another host.
+        RestartPreventExitStatus = 4;
+        SuccessExitStatus = 4;
         KillMode = "mixed";
         TimeoutStopSec = "1h";
         OOMPolicy = "continue";

@@ -15,7 +15,7 @@ use kube::client::ClientBuilder;
 use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use kube::core::NamespaceResourceScope;
 use kube::{Client, Config, Resource};
-use nico_api::KubernetesCluster;
+use nico_api::{KubernetesCluster, Machine};
 use nico_enrolment::Fleet;
 use nico_enrolment::edits::{self, Editable};
 use nico_runtime::events::Events;
@@ -27,6 +27,7 @@ use crate::token_file::TokenFile;
 use choice::{Choice, Fallback, GROUPS};
 #[cfg(feature = "health")]
 pub(crate) use everywhere::{Everywhere, Examined};
+pub(crate) use local::moved_server;
 
 /// The name under which an API server's audit log has the requests of this program.
 const USER_AGENT: HeaderValue =
@@ -82,6 +83,18 @@ impl Connection {
     #[cfg(feature = "gitops")]
     pub(crate) fn is_named(&self) -> bool {
         self.api.is_named() || self.namespace.is_some()
+    }
+
+    /// The kubeconfigs that the options, the environment and the defaults name.
+    #[cfg(feature = "server")]
+    pub(crate) fn kubeconfig_files(&self) -> Vec<PathBuf> {
+        let variable = std::env::var_os("KUBECONFIG").unwrap_or_default();
+        let default = std::env::home_dir().map(|it| it.join(".kube/config"));
+        let named = self.api.kubeconfig.clone().into_iter();
+        named
+            .chain(std::env::split_paths(&variable))
+            .chain(default)
+            .collect()
     }
 
     /// Opens the management cluster. Fails unless the API has NICO's resources.
@@ -235,6 +248,23 @@ impl Management {
             [only] => Ok(only.clone()),
             all => anyhow::bail!("name one of the clusters: {}", all.join(", ")),
         }
+    }
+
+    /// Returns the name of the cluster's machine on which NICO itself runs.
+    pub(crate) async fn own_host(&self, cluster: &KubernetesCluster) -> Option<String> {
+        let mut machines = self
+            .api::<Machine>()
+            .list(&kube::api::ListParams::default())
+            .await
+            .ok()?
+            .into_iter();
+        let own = machines.find(Machine::runs_nico)?.metadata.name;
+        own.filter(|name| {
+            cluster
+                .status
+                .iter()
+                .any(|it| it.applied_machines.contains_key(name))
+        })
     }
 
     /// Records a user's action as an Event on an object.

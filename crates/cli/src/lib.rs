@@ -217,7 +217,7 @@ pub fn nico() -> ExitCode {
     nico_gitops::schema::supply_crds(crds::texts);
     let result = match arguments.command {
         #[cfg(feature = "server")]
-        Command::Server(arguments) => block_on(server::run(*arguments)).map(done),
+        Command::Server(arguments) => block_on(server::run(*arguments)),
         Command::Machines(arguments) => block_on(machines::run(*arguments)),
         Command::Init(arguments) => block_on(init::run(arguments)),
         Command::Preflight(arguments) => block_on(preflight::run(arguments)),

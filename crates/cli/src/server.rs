@@ -2,13 +2,16 @@
 
 pub(crate) mod backup;
 mod kubeconfigs;
+mod moving;
 mod names;
+mod recovery;
 mod stick;
 mod warnings;
 
 use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
@@ -17,7 +20,7 @@ use k8s_openapi::api::core::v1::Namespace;
 use kube::api::{ListParams, Patch, PatchParams};
 use kube::{Api, ResourceExt};
 use nico_api::KubernetesCluster;
-use nico_runtime::leader::Timing;
+use nico_runtime::leader::{Fence, Timing};
 use nico_runtime::namespaces::Namespaces;
 use nico_runtime::shutdown::{self, SecondSignal};
 use nico_server::login::Role;
@@ -32,10 +35,13 @@ use kubeconfigs::access;
 /// Twice the number of connections that the API server accepts.
 const OPEN_FILES: u64 = 8192;
 
+/// The exit code of a server that has moved to another host. Its unit is not restarted then.
+const MOVED: u8 = 4;
+
 /// Run the NICO server: API server, operator and web UI.
 ///
 /// All three run in one process and keep their state in a data directory, so you do not need a management
-/// cluster.
+/// cluster. Exits with code 4 if the server of that directory has moved to another host.
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true)]
 #[group(skip)]
@@ -64,6 +70,8 @@ pub(crate) struct Arguments {
     /// the cluster's etcd backups.
     #[arg(long, env = "NICO_BACKUP_TO", value_name = "[NAMESPACE/]CLUSTER")]
     backup_to: Option<String>,
+    #[command(flatten)]
+    recovery: recovery::Arguments,
     #[command(flatten, next_help_heading = "Operator options")]
     operator: operator::Arguments,
 }
@@ -104,15 +112,19 @@ enum Command {
     Kubeconfig(kubeconfigs::Command),
     Backup(backup::BackupArguments),
     Restore(backup::RestoreArguments),
-    /// Resume the operator after a restore from a backup.
+    Move(moving::Arguments),
+    /// Resume the operator after a restore from a backup, or cancel an interrupted move.
     Resume(Connection),
     Stick(stick::Arguments),
 }
 
 impl Data {
     pub(crate) fn open(&self) -> anyhow::Result<DataDirectory> {
-        self.keys
-            .open(self.data.as_ref().unwrap_or(&default_directory()))
+        self.keys.open(&self.path())
+    }
+
+    fn path(&self) -> PathBuf {
+        self.data.clone().unwrap_or_else(default_directory)
     }
 }
 
@@ -144,20 +156,39 @@ fn default_directory() -> PathBuf {
         .join("nico/server")
 }
 
-pub(crate) async fn run(mut arguments: Arguments) -> anyhow::Result<()> {
-    let answer = match arguments.command.take() {
-        None => return serve(arguments).await,
-        Some(Command::Backup(arguments)) => return backup::back_up(arguments).await,
-        Some(Command::Restore(arguments)) => return backup::restore(&arguments),
-        Some(Command::Kubeconfig(command)) => return kubeconfigs::run(&command).await,
-        Some(Command::Stick(arguments)) => stick::run(&arguments).await?,
-        Some(Command::Login { view, connection }) => {
+/// The data directory in which commands look for a server.
+fn searched_directory() -> PathBuf {
+    std::env::var_os("NICO_DATA").map_or_else(default_directory, PathBuf::from)
+}
+
+pub(crate) async fn run(mut arguments: Arguments) -> anyhow::Result<ExitCode> {
+    let result = match arguments.command.take() {
+        Some(command) => run_command(command).await,
+        None => Box::pin(serve(arguments)).await,
+    };
+    match result {
+        Err(error) if matches!(error.downcast_ref(), Some(nico_server::Error::Moved(_))) => {
+            Screen::remark(&format!("error: {error}"));
+            Ok(MOVED.into())
+        }
+        result => result.map(|()| ExitCode::SUCCESS),
+    }
+}
+
+async fn run_command(command: Command) -> anyhow::Result<()> {
+    let answer = match command {
+        Command::Move(arguments) => return Box::pin(moving::run(arguments)).await,
+        Command::Backup(arguments) => return backup::back_up(arguments).await,
+        Command::Restore(arguments) => return backup::restore(&arguments),
+        Command::Kubeconfig(command) => return kubeconfigs::run(&command).await,
+        Command::Stick(arguments) => stick::run(&arguments).await?,
+        Command::Login { view, connection } => {
             let management = connection.open().await?;
             let failed = format!("cannot create a login link at {}", management.url);
             let role = if view { Role::View } else { Role::Admin };
             access(management).link(role).await.context(failed)?
         }
-        Some(Command::Logout(connection)) => {
+        Command::Logout(connection) => {
             let access = access(connection.open_for_changes().await?);
             access
                 .log_out()
@@ -165,7 +196,7 @@ pub(crate) async fn run(mut arguments: Arguments) -> anyhow::Result<()> {
                 .context("cannot revoke the sessions")?;
             "Revoked all sessions and login links.".to_owned()
         }
-        Some(Command::Resume(connection)) => {
+        Command::Resume(connection) => {
             match restore::resume(&connection.open_for_changes().await?.client).await? {
                 true => "Resumed the operator. Follow its progress with `nico status --watch`."
                     .to_owned(),
@@ -203,8 +234,9 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
     };
     let folder = arguments.data.open()?;
     // Commands find the server by themselves, unless --data names another directory.
-    let searched = std::env::var_os("NICO_DATA").map_or_else(default_directory, PathBuf::from);
-    let is_found = searched.canonicalize().is_ok_and(|it| it == folder.path());
+    let is_found = searched_directory()
+        .canonicalize()
+        .is_ok_and(|it| it == folder.path());
     let other_directory = (!is_found).then(|| folder.path().to_owned());
     let sync_directory = folder.work().join("sync");
     settings.process.follow_address(arguments.listen.ip());
@@ -212,20 +244,35 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
     settings
         .base_config_path
         .get_or_insert_with(|| folder.work());
-    let etcd_backups = (settings.backup_directory).get_or_insert_with(|| folder.etcd_backups());
+    let etcd_backups = (settings.backup_directory)
+        .get_or_insert_with(|| folder.etcd_backups())
+        .clone();
+    let is_recovered = recovery::run(arguments.recovery, &folder, &etcd_backups).await?;
+    let admin_kubeconfig = folder.kubeconfig();
     // The folder is locked, so the one before has ended, and its Lease need not run out.
     settings
         .process
         .identity
         .get_or_insert_with(|| "nico-server".to_owned());
     let mut server = Server::start(folder, options).await?;
-    server.set_etcd_backup_directory(etcd_backups);
+    server.set_etcd_backup_directory(&etcd_backups);
+    if is_recovered {
+        restore::resume(&server.client()).await?;
+        let files = Connection::default().kubeconfig_files();
+        moving::redirect_all(&files, &fs::read_to_string(admin_kubeconfig)?, server.url());
+    }
+    let namespace = settings.namespace.clone().unwrap_or("default".to_owned());
+    let ssh = nico_ssh::Access::new(
+        server.client(),
+        &namespace,
+        settings.backups().allow_cross_namespace_secrets,
+    );
+    server.copy_backups_to_nodes(ssh.for_changes(&Fence::open()), &etcd_backups);
     if let Some(cluster) = arguments.backup_to.as_deref().filter(|it| !it.is_empty()) {
         let (namespace, name) = cluster.split_once('/').unwrap_or(("default", cluster));
         server.back_up_to(namespace, name);
     }
-    let is_held =
-        prepare_namespace(&server, settings.namespace.as_deref().unwrap_or("default")).await?;
+    let is_held = prepare_namespace(&server, &namespace).await?;
     let mut operator = Operator::start(settings, server.client(), Namespaces::ALL, stop).await?;
     operator.sync_directory = Some(sync_directory);
     operator.url = Some(server.url().to_owned());
@@ -267,11 +314,16 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         ..Timing::default()
     };
     let ended = tokio::select! {
-        ended = operator.lead(timing) => ended,
+        ended = operator.lead(timing) => ended.map(|()| None),
+        url = server.moved() => Ok(Some(url)),
         never = warnings => match never {},
     };
-    server.shutdown().await;
-    ended
+    let Ok(Some(url)) = &ended else {
+        server.shutdown().await;
+        return ended.map(drop);
+    };
+    server.retire(url).await?;
+    Ok(Screen::new().say(&format!("The server has moved to {url}."))?)
 }
 
 /// Raises the soft limit, which is often 1024. The API server adapts its connection cap to the result.

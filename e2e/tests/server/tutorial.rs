@@ -234,7 +234,16 @@ async fn six_commands_create_a_cluster_and_pushes_change_and_extend_it() -> Resu
         &format!("export KUBECONFIG=$NICO_DATA/admin.kubeconfig\n{others}"),
     )?;
 
-    let [remove, commit, push, mut delete] = steps("Clean up", "Next steps")?;
+    for step in steps::<2>("10.", "Check before")? {
+        step.run(&laptop)?;
+    }
+    laptop.expect("server", 4, "has moved")?;
+    drop(running);
+
+    let [bring_back, server, remove, commit, push, mut delete] = steps("Clean up", "Next steps")?;
+    bring_back.run(&laptop)?;
+    let running = server.start(&laptop)?;
+    running.says("/ui/login/").await?;
     // There is no terminal at which to confirm.
     delete.command += " --yes";
     for step in [remove, commit, push, delete] {
@@ -311,7 +320,7 @@ fn has_time_zone(host: &Host) -> Result<bool> {
 
 /// Step 9: one machine is added with `nico init --add`, and one with Git alone.
 async fn add_machines(laptop: &Laptop) -> Result<()> {
-    let [init, push] = steps("9.", "Check before")?;
+    let [init, push] = steps("9.", "10.")?;
     init.run(laptop)?;
     let changed = shell(
         laptop,

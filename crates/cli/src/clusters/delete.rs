@@ -79,6 +79,11 @@ async fn cluster(arguments: &Arguments, name: &str) -> anyhow::Result<()> {
             consequences
                 .push("etcd is backed up first, and the cluster's backups are kept.".to_owned());
         }
+        if let Some(host) = management.own_host(&cluster).await {
+            consequences.push(format!(
+                "NICO runs on {host}, so nothing is erased until you run `nico server move --here`."
+            ));
+        }
         consequences.extend(check_absent_from_git(&management, &cluster).await?);
         announce(
             &consequences,

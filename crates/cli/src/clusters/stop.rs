@@ -22,7 +22,7 @@ use nico_terminal::text::printable;
 use serde_json::json;
 
 use super::announce;
-use crate::connection::{Connection, Management, cluster_name};
+use crate::connection::{Connection, Management, cluster_name, moved_server};
 use crate::duration::duration;
 use crate::output::Screen;
 
@@ -135,6 +135,7 @@ pub(crate) async fn stop(arguments: StopArguments) -> anyhow::Result<ExitCode> {
             request
         }
     };
+    let own_host = management.own_host(&cluster).await;
     let stop = await_stop(&management, name, &request).await?;
     for problem in &stop.problems {
         Screen::remark(&printable(problem));
@@ -151,6 +152,7 @@ pub(crate) async fn stop(arguments: StopArguments) -> anyhow::Result<ExitCode> {
         true => format!(
             "{name} is stopped, but not all of its hosts are off. Run {start} to bring it back."
         ),
+        false if let Some(host) = own_host => format!("{name} is stopped, and NICO with it. Switch {host} on and run {start}, or switch all hosts on."),
         false => format!("{name} is stopped. Run {start}, or switch its hosts on."),
     })?;
     Ok(if stop.problems.is_empty() {
@@ -232,7 +234,7 @@ fn ensure_readable(cluster: &KubernetesCluster) -> anyhow::Result<()> {
 
 pub(crate) async fn start(arguments: StartArguments) -> anyhow::Result<ExitCode> {
     let (management, name, screen) = (
-        arguments.connection.open_for_changes().await?,
+        await_server(&arguments.connection).await?,
         &arguments.cluster,
         Screen::new(),
     );
@@ -284,6 +286,22 @@ pub(crate) async fn start(arguments: StartArguments) -> anyhow::Result<ExitCode>
     Ok(ExitCode::SUCCESS)
 }
 
+/// Opens the server. One that runs on a node is off after a stop, and cannot switch that node on itself.
+async fn await_server(connection: &Connection) -> anyhow::Result<Management> {
+    let mut opened = connection.open_for_changes().await;
+    if let Some(url) = moved_server().filter(|_| opened.is_err()) {
+        Screen::remark(&format!(
+            "Waiting for the NICO server at {url}. Switch its node on by hand."
+        ));
+        let limit = Timestamp::now() + START_TIMEOUT;
+        while opened.is_err() && Timestamp::now() < limit {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            opened = connection.open_for_changes().await;
+        }
+    }
+    opened
+}
+
 /// Whether each stopped host is ready. A commit may have removed one from the cluster since.
 fn are_back(stop: &Stop, status: &KubernetesClusterStatus) -> bool {
     let planes = || status.control_plane.iter().chain(&status.data_plane);
@@ -298,6 +316,9 @@ async fn switch_on(management: &Management, stop: &Stop) -> anyhow::Result<Vec<S
     let hanging = hanging_hosts(management).await?;
     for (name, boot_id) in &stop.hosts {
         let machine = management.api::<Machine>().get_opt(name).await?;
+        if machine.as_ref().is_some_and(Machine::runs_nico) {
+            continue;
+        }
         let hangs = hanging.contains(name);
         let can_cycle = |it: &Machine| {
             !it.is_in_maintenance() && it.spec.power.iter().any(|it| it.wake_on_lan.is_none())

@@ -107,6 +107,9 @@ pub(super) async fn choose(api: &Api) -> anyhow::Result<Choice> {
 async fn fall_back(local: LocalServer, fallback: Fallback) -> anyhow::Result<Choice> {
     let mut choice = probe(local.config, TIMEOUT).await?;
     choice.has_resources = choice.has_resources.map_err(|error| {
+        if local::moved_server().is_some() {
+            return anyhow!("{error:#}; the server runs on that node: switch it on, or see `nico server --recover-from` if it is lost");
+        }
         let directory = local.file.parent().unwrap_or(&local.file).display();
         anyhow!("{error:#}; start the NICO server in {directory} with `nico server`, or use --kubeconfig")
     });

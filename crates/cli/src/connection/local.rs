@@ -8,6 +8,7 @@ use anyhow::Context;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Api, Client, Config};
 use nico_api::KubernetesCluster;
+use nico_runtime::server_status::MOVED_FILE;
 
 /// The admin kubeconfig of a server on this host.
 pub(super) struct LocalServer {
@@ -25,15 +26,28 @@ fn directories(named: Option<PathBuf>, home: Option<PathBuf>, is_root: bool) -> 
     parents.map(|parent| parent.join("nico/server")).collect()
 }
 
+fn searched() -> Vec<PathBuf> {
+    let named = std::env::var_os("NICO_DATA").map(PathBuf::from);
+    directories(
+        named,
+        std::env::home_dir(),
+        rustix::process::geteuid().is_root(),
+    )
+}
+
+/// Returns the URL of the server that has moved from this host to a node.
+pub(crate) fn moved_server() -> Option<String> {
+    let mut directories = searched().into_iter();
+    directories.find_map(|it| std::fs::read_to_string(it.join(MOVED_FILE)).ok())
+}
+
 impl LocalServer {
     /// Returns the first server that has ever run in one of the data directories.
     ///
     /// # Errors
     /// If a data directory exists but cannot be read, as that of root for other users.
     pub(super) async fn find() -> anyhow::Result<Option<Self>> {
-        let named = std::env::var_os("NICO_DATA").map(PathBuf::from);
-        let is_root = rustix::process::geteuid().is_root();
-        for directory in directories(named, std::env::home_dir(), is_root) {
+        for directory in searched() {
             let file = directory.join("admin.kubeconfig");
             let cannot_use = || format!("cannot use the NICO server in {}", directory.display());
             match File::open(&file) {

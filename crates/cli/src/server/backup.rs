@@ -82,7 +82,9 @@ pub(crate) async fn back_up(arguments: BackupArguments) -> anyhow::Result<()> {
     Ok(Screen::new().say(&format!("Backed up {what} to {file}. {advice}"))?)
 }
 
-async fn download(Management { client, url, .. }: &Management) -> anyhow::Result<Vec<u8>> {
+pub(super) async fn download(
+    Management { client, url, .. }: &Management,
+) -> anyhow::Result<Vec<u8>> {
     match client
         .request_text(http::Request::get(BACKUP_PATH).body(Vec::new())?)
         .await

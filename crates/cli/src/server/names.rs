@@ -1,6 +1,25 @@
 //! Names and addresses by which others reach this computer.
 
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs, UdpSocket};
+
+/// The port of a server without `--listen`.
+pub(super) const DEFAULT_PORT: u16 = 6443;
+
+/// The URL of a server.
+pub(super) fn url(host: &str, port: u16) -> String {
+    match host.contains(':') {
+        true => format!("https://[{host}]:{port}"),
+        false => format!("https://{host}:{port}"),
+    }
+}
+
+/// The URL that `nico server` has on this computer without any option.
+pub(super) fn default_url() -> String {
+    url(
+        &of_this_computer(Ipv4Addr::UNSPECIFIED.into())[0],
+        DEFAULT_PORT,
+    )
+}
 
 /// A host name or an address, without a scheme or a port.
 pub(super) fn parse(text: &str) -> Result<String, &'static str> {

@@ -248,6 +248,15 @@ pub const MOVED: &str = "nico.homystack.com/moved";
 /// becomes leader while the annotation is present.
 pub const PAUSED_AFTER_RESTORE: &str = "nico.homystack.com/held";
 
+/// Annotation on the operator's Lease during `nico server move`, with the stage of the move. The server is read-only meanwhile.
+#[doc(hidden)]
+pub const SERVER_MOVE: &str = "nico.homystack.com/server-move";
+
+/// Annotation on the Machine on which NICO runs: `true` if NICO could log in through another machine before the last
+/// activation, and otherwise `false`.
+#[doc(hidden)]
+pub const OUTSIDE_LOGIN: &str = "nico.homystack.com/outside-login";
+
 /// Former name of [`PAUSED_AFTER_RESTORE`].
 pub const HELD: &str = PAUSED_AFTER_RESTORE;
 

@@ -233,7 +233,7 @@ pub struct MachineStatus {
     /// The last answer of the power control.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub power: Option<PowerStatus>,
-    /// Conditions `Reachable`, `HardwareInspected`, `Ready`, `NeedsCleanup` and `Duplicate`.
+    /// Conditions `Reachable`, `HardwareInspected`, `Ready`, `NeedsCleanup`, `Duplicate` and `RunsNico`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "crate::schema::conditions")]
     pub conditions: Vec<Condition>,
@@ -264,6 +264,8 @@ pub mod conditions {
     pub const NEEDS_CLEANUP: &str = "NeedsCleanup";
     /// Another Machine refers to the same host and takes precedence. Present only while it is true.
     pub const DUPLICATE: &str = "Duplicate";
+    /// NICO itself runs on the host, and not in a Pod. Present only while it is true.
+    pub const RUNS_NICO: &str = "RunsNico";
 }
 
 impl MachineSpec {
@@ -436,6 +438,13 @@ impl Machine {
         condition::find(&self.status.as_ref()?.conditions, conditions::REACHABLE)
             .filter(|it| it.reason == MachineReason::ManagedByAnotherServer.as_str())
             .map(|it| it.message.as_str())
+    }
+
+    /// Whether NICO itself runs on the host.
+    #[doc(hidden)]
+    pub fn runs_nico(&self) -> bool {
+        let mut status = self.status.iter();
+        status.any(|it| condition::is_true(&it.conditions, conditions::RUNS_NICO))
     }
 
     /// Whether a probe has ever reached the host, and so has compared it with the other Machines.

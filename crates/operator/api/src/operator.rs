@@ -23,6 +23,10 @@ pub const CLAIM: &str = "nico-namespace";
 #[doc(hidden)]
 pub const NAMESPACES: &str = "nico.homystack.com/namespaces";
 
+/// The advice for whatever would take NICO's own host away from it.
+#[doc(hidden)]
+pub const MOVE_ADVICE: &str = "move the server first, with `nico server move`";
+
 /// Age at which a Lease counts as stale. This is several times the lease duration, to allow for
 /// clock skew between the caller and the operator.
 const STALE_AFTER: SignedDuration = SignedDuration::from_secs(60);

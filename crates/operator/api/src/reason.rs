@@ -77,6 +77,7 @@ reasons! {
         ClusterRemains = "The machine has left a cluster, but still has containers, data or network interfaces from it.",
         ManagedByAnotherServer = "Another NICO server or operator has taken the host over, so this one does not change it.",
         DuplicateHost = "Another Machine refers to the same host, so NICO neither claims nor changes this one.",
+        OwnHost = "NICO runs on this host, so it never resets it, reinstalls it or cuts its power.",
         InvalidSpec = "The spec is invalid.",
     }
 }
@@ -98,6 +99,7 @@ reasons! {
         ClusterPaused = "The machine's cluster is paused, so its first installation or activation does not start.",
         PermitExpired = "The host is not changed until its cluster has repeated the disruption check.",
         DuplicateHost = "Another Machine refers to the same host, so NICO does not change this one.",
+        OwnHost = "NICO runs on the machine, so its reset waits for `nico server move`.",
         MachineNotReachable = "NICO cannot open an SSH session to the machine.",
         SecretNotFound = "A referenced Secret or Secret key does not exist.",
         FactsNotFound = "The machine has no nixos-facter report.",
@@ -254,6 +256,7 @@ reasons! {
         UpdatedNodeDown = "A node that this rollout has updated is down, so no other gets the change.",
         SettingNotApproved = "The commit changes a critical setting, and waits for `nico approve`.",
         RemovalNotApproved = "The cluster has `deletionProtection`, and the removal waits for `nico approve`.",
+        OwnHost = "NICO runs on the machine, so its removal waits for `nico server move`.",
         OutsideWindow = "None of the windows in `rollout.schedule` is open.",
         GateCheck = "One of `rollout.gates` is being checked, or `rollout.soakTime` has not passed yet.",
         GateClosed = "One of `rollout.gates` is closed.",
@@ -297,6 +300,7 @@ impl BlockerReason {
             | Self::RemediationStopped
             | Self::BackupFirst
             | Self::RemovalNotApproved
+            | Self::OwnHost
             | Self::SettingNotApproved
             | Self::TaintNotApproved
             | Self::OutsideWindow

@@ -25,3 +25,5 @@ pub use archive::{Manifest, verify_file};
 pub use controller::run;
 pub use environment::Settings;
 pub use server_copy::store_server_backup;
+#[doc(hidden)]
+pub use server_copy::{BackupKeys, fetch_server_backup};

@@ -110,7 +110,7 @@ impl Repository {
         })
     }
 
-    fn in_bucket(
+    pub(crate) fn in_bucket(
         s3: &S3,
         [id, key]: [String; 2],
         namespace: &str,
@@ -272,6 +272,26 @@ impl Repository {
             deleted.map_err(cannot(format!("delete {}/{old}", self.root)))?;
         }
         Ok(())
+    }
+
+    /// Reads the file that was written last of those whose names begin with `series`.
+    pub(crate) async fn newest_of(&self, series: &str) -> Result<Vec<u8>, Error> {
+        let place = format!("{}/{}", self.root, self.prefix);
+        let files: Result<Vec<_>, _> = self.store.list(Some(&self.prefix)).try_collect().await;
+        let mut files = files.map_err(cannot(format!("list {place}")))?;
+        files.retain(|it| {
+            it.location
+                .filename()
+                .is_some_and(|name| name.starts_with(series))
+        });
+        let newest = files.iter().max_by_key(|it| it.last_modified);
+        let newest =
+            newest.ok_or_else(|| Error::Failed(format!("{place} has no file {series}*")))?;
+        let content = async { self.store.get(&newest.location).await?.bytes().await };
+        Ok(content
+            .await
+            .map_err(cannot(format!("read {place}")))?
+            .into())
     }
 
     /// Returns the names of the backups that have both of their files.

@@ -121,6 +121,7 @@ fn fingerprint(guard: &GuardedMachine) -> u64 {
         machine.has_configuration().hash(&mut hasher);
         condition::is_true(conditions, NEEDS_CLEANUP).hash(&mut hasher);
         machine.duplicate().hash(&mut hasher);
+        machine.runs_nico().hash(&mut hasher);
         machine.facts().operating_system().hash(&mut hasher);
         machine.facts().machine_id().hash(&mut hasher);
     }

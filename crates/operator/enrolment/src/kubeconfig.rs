@@ -129,6 +129,21 @@ pub fn forget(own: &str, published: &str) -> Option<(String, Vec<String>)> {
     (!contexts.is_empty()).then(|| (text, names.collect()))
 }
 
+/// Points the entries of a kubeconfig that have the CA of `like` at `url`. Returns `None` if it has no such entry.
+#[doc(hidden)]
+pub fn redirect(own: &str, like: &str, url: &str) -> Option<String> {
+    const CA: &str = "certificate-authority-data";
+    let (mut own, like) = (parse(own).ok()?, parse(like).ok()?);
+    let ca = like["clusters"][0]["cluster"][CA].as_str()?;
+    let mut is_found = false;
+    for entry in own.get_mut("clusters")?.as_array_mut()? {
+        if entry["cluster"][CA] == ca {
+            (entry["cluster"]["server"], is_found) = (url.into(), true);
+        }
+    }
+    is_found.then(|| serde_saphyr::to_string(&own).expect("JSON can be written as YAML"))
+}
+
 /// Parses a kubeconfig. The error omits the YAML parser's message, which could quote a private key.
 fn parse(text: &str) -> Result<Value, Error> {
     match serde_saphyr::from_multiple::<Value>(text.trim_start_matches('\u{feff}')).as_deref() {
@@ -171,6 +186,15 @@ mod tests {
                 .contains("server: b")
         );
         assert!(merge("[broken", &published("b", "2"), "home", true).is_err());
+    }
+
+    #[test]
+    fn only_the_entries_of_a_moved_server_are_redirected() {
+        let own = merge("", &published("a", "1"), "nico", false).unwrap();
+        let own = merge(&own, &published("b", "2"), "home", false).unwrap();
+        let redirected = redirect(&own, &published("a", "3"), "new");
+        assert_eq!(redirected, Some(own.replace("server: a", "server: new")));
+        assert_eq!(redirect(&own, &published("c", "1"), "new"), None);
     }
 
     #[test]

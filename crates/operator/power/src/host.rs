@@ -23,8 +23,9 @@ pub fn is_own_boot(id: &str) -> bool {
     OWN.as_deref().map(str::trim) == Some(id)
 }
 
-/// The address tells if the facts are from an earlier boot.
-pub(crate) fn is_own(machine: &Machine) -> bool {
+/// Whether this process runs on the host of a Machine. The address tells if the facts are from an earlier boot.
+#[doc(hidden)]
+pub fn is_own(machine: &Machine) -> bool {
     let is_local = |address: IpAddr| {
         // This only selects a route, and sends nothing.
         let socket = UdpSocket::bind(if address.is_ipv4() {

@@ -8,6 +8,10 @@ use serde::{Deserialize, Serialize};
 /// The URL path of the [`ServerStatus`].
 pub const PATH: &str = "/nico/status";
 
+/// The file in a data directory whose server runs on another host. It has the URL of that server.
+#[doc(hidden)]
+pub const MOVED_FILE: &str = "moved";
+
 /// The problems of a NICO server. Each text is a lowercase clause that ends with advice.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]

@@ -4,7 +4,8 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use kube::Api;
+use kube::{Api, Client};
+use nico_api::machine::conditions::RUNS_NICO;
 use nico_api::reason::ClusterReason;
 use nico_api::{KubernetesCluster, labels};
 use nico_apiserver::storage::{Change, Durable, Revision, Storage};
@@ -28,6 +29,7 @@ const RETRY: Duration = Duration::from_mins(1);
 pub(crate) struct BackupSource {
     pub(crate) access: Arc<Manager>,
     pub(crate) storage: Arc<Durable>,
+    pub(crate) client: Client,
 }
 
 impl BackupSource {
@@ -51,7 +53,7 @@ impl BackupSource {
     }
 
     /// Shows the result of a backup in the server's status. Returns whether it has succeeded.
-    fn report(&self, source: Source, task: &str, result: &io::Result<()>) -> bool {
+    pub(crate) fn report(&self, source: Source, task: &str, result: &io::Result<()>) -> bool {
         let warning = result
             .as_ref()
             .err()
@@ -63,12 +65,12 @@ impl BackupSource {
         result.is_ok()
     }
 
-    async fn revision(&self) -> Revision {
+    pub(crate) async fn revision(&self) -> Revision {
         self.storage.revision().await.unwrap_or_default()
     }
 
     /// Waits until the backup that was attempted at `revision` is outdated, or has to be retried.
-    async fn wait(&self, mut revision: Revision, has_succeeded: bool) {
+    pub(crate) async fn wait(&self, mut revision: Revision, has_succeeded: bool) {
         let change = async {
             // After an error, changes may have been missed.
             while let Ok(next) = self.storage.changes("", revision).await
@@ -93,7 +95,16 @@ fn matters(change: &Change) -> bool {
         let object: Value = serde_json::from_slice(value).ok()?;
         let metadata = &object["metadata"];
         let paused = &metadata["annotations"][labels::PAUSED];
+        // These two make the copies on other nodes outdated.
+        let mut conditions = object["status"]["conditions"]
+            .as_array()
+            .into_iter()
+            .flatten();
+        let runs_nico = conditions.any(|it| it["type"] == RUNS_NICO);
+        let etcd_backup = &object["status"]["location"];
         let essence = json!([
+            runs_nico,
+            etcd_backup,
             object["spec"],
             object["data"],
             metadata["labels"],

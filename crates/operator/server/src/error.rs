@@ -19,6 +19,11 @@ pub enum Error {
     /// Another process has locked the data directory.
     #[error("{} is in use by another nico process; stop that process first", .0.display())]
     InUse(PathBuf),
+    /// The server of this data directory runs on another host now.
+    #[error(
+        "this server has moved to {0}; bring it back with `nico server move`, or with `nico server --recover-from` if that host is lost"
+    )]
+    Moved(String),
     /// The directory contains unrelated files.
     #[error("{} is not the data directory of a NICO server; choose another one with --data", .0.display())]
     Foreign(PathBuf),

@@ -9,18 +9,19 @@ use kube::api::{ListParams, Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
 use nico_api::labels::{
     ADOPTED, CLUSTER, CLUSTER_CONTROLLER, JOIN_TARGET, PAUSED_AFTER_RESTORE, REPEAT_FULL_INSTALL,
-    RESTORED,
+    RESTORED, SERVER_MOVE,
 };
 use nico_api::operator::LEASE;
 use nico_api::{KubernetesCluster, NixosConfiguration};
 use nico_apiserver::storage::Stored;
 use nico_clusters::plan::configuration::without_user_fields;
 use nico_clusters::plan::readiness::has_run;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use crate::backup::Backup;
 use crate::kubeconfigs::Registry;
 use crate::login;
+use crate::moving::{Stage, State};
 
 const LEASES: &str = "coordination.k8s.io/leases/";
 const CONFIGURATIONS: &str = "nio.homystack.com/nixosconfigurations/";
@@ -34,8 +35,6 @@ pub fn prepare(backup: &mut Backup) {
     let logins = format!("/secrets/{}/{}", login::NAMESPACE, login::PREFIX);
     let dropped = [&*logins, OPERATIONS, ETCD_RESTORES];
     (backup.entries).retain(|entry| !dropped.iter().any(|it| entry.key.starts_with(it)));
-    let is_lease =
-        |entry: &Stored| entry.key.starts_with(LEASES) && entry.key.ends_with(&format!("/{LEASE}"));
     if !backup.entries.iter().any(is_lease) {
         let metadata = json!({"name": LEASE, "namespace": "default", "uid": uuid::Uuid::new_v4().to_string(), "creationTimestamp": created});
         let lease =
@@ -46,15 +45,12 @@ pub fn prepare(backup: &mut Backup) {
             revision: backup.header.revision,
         });
     }
+    renew_leases(backup, |annotations| {
+        annotations.insert(PAUSED_AFTER_RESTORE.to_owned(), json!(created));
+        annotations.remove(SERVER_MOVE);
+    });
     for entry in &mut backup.entries {
-        if is_lease(entry) {
-            change(entry, |lease| {
-                lease["metadata"]["annotations"][PAUSED_AFTER_RESTORE] = json!(created);
-                // The UID identifies a server to its hosts, and the original may still run.
-                lease["metadata"]["uid"] = json!(uuid::Uuid::new_v4().to_string());
-                lease["spec"] = json!({});
-            });
-        } else if entry.key.starts_with(CONFIGURATIONS) {
+        if entry.key.starts_with(CONFIGURATIONS) {
             change(entry, |configuration| {
                 if let Some(Value::Object(annotations)) =
                     configuration.pointer_mut("/metadata/annotations")
@@ -63,6 +59,28 @@ pub fn prepare(backup: &mut Backup) {
                 }
             });
         }
+    }
+}
+
+fn is_lease(entry: &Stored) -> bool {
+    entry.key.starts_with(LEASES) && entry.key.ends_with(&format!("/{LEASE}"))
+}
+
+/// Frees the operator's Lease, and edits its annotations.
+pub(crate) fn renew_leases(backup: &mut Backup, edit: impl Fn(&mut Map<String, Value>)) {
+    for entry in backup.entries.iter_mut().filter(|it| is_lease(it)) {
+        change(entry, |lease| {
+            let metadata = &mut lease["metadata"];
+            let mut annotations = metadata["annotations"]
+                .as_object()
+                .cloned()
+                .unwrap_or_default();
+            edit(&mut annotations);
+            metadata["annotations"] = annotations.into();
+            // The UID identifies a server to its hosts, and the original may still run.
+            metadata["uid"] = json!(uuid::Uuid::new_v4().to_string());
+            lease["spec"] = json!({});
+        });
     }
 }
 
@@ -96,12 +114,21 @@ pub async fn paused_leases(client: &Client) -> kube::Result<Vec<Lease>> {
     Ok(leases)
 }
 
-/// Allows the operator to become leader again. Returns `false` if it was not paused.
+/// Allows the operator to become leader again. Returns `false` if it was not paused. This also cancels a move.
 ///
 /// # Errors
 /// Returns errors from the Kubernetes API. The operator then stays paused, and the call can be
 /// repeated.
 pub async fn resume(client: &Client) -> kube::Result<bool> {
+    // A move leaves the data as it is, so nothing has to be held.
+    if let Some(state) = State::read(client).await?
+        && let Some(stage) = state.stage()
+    {
+        if let Stage::Left(url) = stage {
+            return Err(kube::Error::Service(crate::Error::Moved(url).into()));
+        }
+        return state.set(client, None).await.map(|()| true);
+    }
     let leases = paused_leases(client).await?;
     if !leases.is_empty() {
         let forgotten = nico_sync::forget_commits(client).await;

@@ -33,9 +33,10 @@ use crate::data_directory::DataDirectory;
 use crate::error::Error;
 use crate::kubeconfigs::SERVER;
 use crate::login::{Login, Role};
+use crate::moving::Stage;
 use crate::sessions::Sessions;
 use crate::status::{Monitor, Source};
-use crate::{audit, web_ui, webhook};
+use crate::{audit, copies, web_ui, webhook};
 
 /// The URL path from which an administrator downloads a backup of a running server.
 pub const BACKUP_PATH: &str = "/nico/backup";
@@ -71,6 +72,8 @@ impl Server {
     /// Fails if the data directory cannot be used or the address cannot be bound.
     pub async fn start(directory: DataDirectory, options: Options) -> Result<Self, Error> {
         let monitor = Arc::new(Monitor::default());
+        directory.receive(false)?;
+        directory.ensure_not_moved()?;
         directory.upgrade().await?;
         monitor.warn(Source::Encryption, directory.encrypt().await?);
         let storage = Arc::new(directory.database_for_serving()?);
@@ -79,7 +82,7 @@ impl Server {
         if !directory.certificates().exists() {
             directory.save_registry(&registry.borrow())?;
         }
-        let gate = Arc::new(Gate::new(registry.subscribe(), monitor.subscribe()));
+        let gate = Arc::new(Gate::new(registry.subscribe(), &monitor));
         let mut builder = nico_apiserver::Server::builder()
             .listen(options.listen)
             .storage(storage.clone())
@@ -101,6 +104,7 @@ impl Server {
         }
         let api = builder.start().await?;
         let client = own_client(&api, &gate).await?;
+        monitor.read_move(&client).await?;
         install_crds(&client).await?;
         install_view_role(&client).await?;
 
@@ -122,6 +126,7 @@ impl Server {
         let data = Arc::new(BackupSource {
             access: access.clone(),
             storage: storage.clone(),
+            client: client.clone(),
         });
         let mut tasks = JoinSet::new();
         let status = monitor.subscribe();
@@ -147,6 +152,8 @@ impl Server {
             saved?;
         }
 
+        let (follower, own) = (monitor.clone(), client.clone());
+        tasks.spawn(async move { follower.follow_move(own).await });
         let manager = access.clone();
         tasks.spawn(automatic_backups::daily(data.clone()));
         tasks.spawn(automatic_backups::after_changes(data.clone()));
@@ -189,6 +196,36 @@ impl Server {
             clusters,
             cluster.to_owned(),
         ));
+    }
+
+    /// From now on, keeps copies of the backups on other nodes whenever the server runs on one. `directory` has the etcd backups.
+    #[doc(hidden)]
+    pub fn copy_backups_to_nodes(&mut self, access: nico_ssh::Access, directory: &Path) {
+        self.tasks.spawn(copies::keep(
+            self.data.clone(),
+            access,
+            directory.to_owned(),
+        ));
+    }
+
+    /// Waits until the server has been handed over, and returns the URL of its successor.
+    #[doc(hidden)]
+    pub async fn moved(&self) -> String {
+        let mut stage = self.access.monitor.stage.subscribe();
+        loop {
+            if let Some(Stage::Left(url)) = stage.borrow_and_update().clone() {
+                return url;
+            }
+            stage.changed().await.expect("the server owns the sender");
+        }
+    }
+
+    /// Shuts down for good, because the server runs at `url` now.
+    #[doc(hidden)]
+    pub async fn retire(self, url: &str) -> Result<(), Error> {
+        let directory = self.access.directory.clone();
+        self.shutdown().await;
+        directory.retire(url)
     }
 
     /// Creates a single-use login link with full access.
@@ -311,8 +348,12 @@ async fn download(
         return Err((StatusCode::FORBIDDEN, message.to_owned()));
     };
     tracing::info!(target: audit::TARGET, user = caller.kubeconfig.name, address = %caller.address, "backup downloaded");
-    let backup = data.backup().await;
-    backup
+    // The backup of a move must be the last state, so the gate closes before it is taken.
+    let backup = async {
+        data.access.monitor.read_move(&data.client).await?;
+        data.backup().await
+    };
+    (backup.await)
         .map(|backup| backup.encode_with(data.access.directory.keys()))
         .map_err(|error| (StatusCode::INTERNAL_SERVER_ERROR, chain(&error)))
 }

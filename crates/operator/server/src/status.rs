@@ -8,6 +8,8 @@ use std::time::Duration;
 use nico_runtime::server_status::ServerStatus;
 use tokio::sync::watch;
 
+use crate::moving::Stage;
+
 /// A disk with less free space counts as full, even if the last write still succeeded.
 const MIN_FREE_BYTES: u64 = 256 * 1024;
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -20,7 +22,9 @@ pub(crate) enum Source {
     DailyBackup,
     ChangeBackup,
     Bucket,
+    Copies,
     Access,
+    Move,
 }
 
 /// Collects the problems of the server.
@@ -28,6 +32,8 @@ pub(crate) enum Source {
 pub(crate) struct Monitor {
     status: watch::Sender<ServerStatus>,
     warnings: Mutex<BTreeMap<Source, Vec<String>>>,
+    /// The server's part in a move.
+    pub(crate) stage: watch::Sender<Option<Stage>>,
 }
 
 impl Monitor {

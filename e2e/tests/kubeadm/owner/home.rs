@@ -10,7 +10,6 @@ use nico_api::condition::{find, is_true};
 use nico_api::kubernetes_cluster::KubernetesClusterStatus;
 use nico_e2e::{Process, eventually};
 use nico_sandbox::stack;
-use nico_sandbox::tutorial::Tutorial;
 use serde_json::Value;
 
 use super::alarms::{Alarms, Message};
@@ -67,8 +66,7 @@ pub struct Home {
 
 impl Home {
     /// Creates the cluster, and starts its workloads and their client.
-    pub async fn create(tutorial: Tutorial, distribution: &'static str) -> Result<Self> {
-        let workstation = Workstation::new(tutorial, distribution)?;
+    pub async fn create(workstation: Workstation) -> Result<Self> {
         let services = BTreeMap::from([
             ("server", workstation.start("server", SERVER)?),
             (

@@ -7,19 +7,20 @@ mod client;
 mod events;
 mod failed_systems;
 mod home;
+mod own_host;
 mod rack;
 mod replicas;
+mod steps;
 mod timeline;
 mod workstation;
 
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use nico_e2e::{kubeadm_or_skip, nico_binary, real};
-use nico_sandbox::distribution::Distribution;
-use nico_sandbox::tutorial::{HOSTS, Tutorial};
+use nico_sandbox::tutorial::HOSTS;
 
 use home::Home;
+use workstation::Workstation;
 
 /// NICO's own time to recover, before the owner follows its advice.
 const RECOVERY: Duration = Duration::from_mins(25);
@@ -38,22 +39,13 @@ fn number(variable: &str) -> Result<Option<u64>> {
 async fn a_cluster_survives_overlapping_changes_and_accidents() -> Result<()> {
     let seed = number("NICO_E2E_SEED")?.unwrap_or_else(|| rand::random::<u32>().into());
     let minutes = number("NICO_E2E_MINUTES")?.unwrap_or(30);
-    let Some(kubeadm) = kubeadm_or_skip() else {
+    let Some(workstation) = Workstation::create(HOSTS)? else {
         return Ok(());
     };
-    let (tutorial, distribution) = match real::release(Distribution::K3s)? {
-        Some(k3s) => (
-            Tutorial::create_with(&nico_binary()?, HOSTS, Some(&k3s))?,
-            "k3s",
-        ),
-        None => (
-            Tutorial::create_with_kubeadm(&nico_binary()?, HOSTS, &kubeadm)?,
-            "kubeadm",
-        ),
-    };
+    let distribution = workstation.distribution;
     let run = format!("NICO_E2E_SEED={seed} NICO_E2E_MINUTES={minutes} on {distribution}");
     nico_e2e::say(&run);
-    let mut home = Home::create(tutorial, distribution).await?;
+    let mut home = Home::create(workstation).await?;
     let result = live(&mut home, seed, minutes * 60).await;
     if result.is_err() {
         home.workstation.save_logs();

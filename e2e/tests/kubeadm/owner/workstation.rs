@@ -6,16 +6,29 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::Result;
-use nico_e2e::{Process, output, say};
+use nico_e2e::{Process, kubeadm_or_skip, nico_binary, output, real, say};
+use nico_sandbox::distribution::Distribution;
 use nico_sandbox::tutorial::Tutorial;
 
 pub struct Workstation {
     pub tutorial: Tutorial,
-    distribution: &'static str,
+    pub distribution: &'static str,
 }
 
 impl Workstation {
-    pub fn new(tutorial: Tutorial, distribution: &'static str) -> Result<Self> {
+    /// Starts a sandbox with the k3s in `NICO_E2E_K3S`, or else with kubeadm. Returns `None` if this machine cannot run that.
+    pub fn create(hosts: &[(&str, u8)]) -> Result<Option<Self>> {
+        let Some(kubeadm) = kubeadm_or_skip() else {
+            return Ok(None);
+        };
+        let nico = nico_binary()?;
+        let (tutorial, distribution) = match real::release(Distribution::K3s)? {
+            Some(k3s) => (Tutorial::create_with(&nico, hosts, Some(&k3s))?, "k3s"),
+            None => (
+                Tutorial::create_with_kubeadm(&nico, hosts, &kubeadm)?,
+                "kubeadm",
+            ),
+        };
         let home = tutorial.home();
         fs::create_dir_all(home.join("www/cgi-bin"))?;
         for (path, script) in [
@@ -27,10 +40,10 @@ impl Workstation {
             fs::write(home.join(path), script)?;
             fs::set_permissions(home.join(path), fs::Permissions::from_mode(0o755))?;
         }
-        Ok(Self {
+        Ok(Some(Self {
             tutorial,
             distribution,
-        })
+        }))
     }
 
     pub fn path(&self, name: &str) -> PathBuf {

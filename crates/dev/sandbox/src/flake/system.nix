@@ -13,6 +13,8 @@
   packages ? [ ],
   # Commands that the activation runs besides linking /etc.
   activation ? "",
+  # Words that make the kernel another one.
+  kernelParams ? [ ],
 }:
 let
   unitPath = unit: "units/${unit}";
@@ -43,7 +45,7 @@ derivation (
     activate = ./activate.sh;
     switch = ./switch-to-configuration.sh;
     # Whether these changed tells whether a reboot is needed.
-    kernel = builtins.toFile "linux-sandbox" "the kernel is that of the machine below\n";
+    kernel = builtins.toFile "linux-sandbox" "the kernel is that of the machine below\n${toString kernelParams}";
     initrd = builtins.toFile "initrd-sandbox" "there is no initial ram disk\n";
     builder = "/bin/sh";
     PATH = "/usr/bin:/bin";

@@ -1,4 +1,4 @@
-//! The fake nixpkgs and disko, from which the flake of `nico init` builds systems for sandbox hosts.
+//! The fake nixpkgs, disko and NICO, from which the flake of `nico init` builds systems for sandbox hosts.
 
 use std::fs;
 use std::path::Path;
@@ -7,12 +7,18 @@ use std::process::Command;
 use crate::command;
 use crate::distribution::{NIXPKGS, Release};
 use crate::flake::SUBDIRECTORY;
+use crate::host::Host;
 use crate::sandbox::Sandbox;
 use crate::state::{StateError, file_error};
 
 const FILES: &[(&str, &str)] = &[
     ("disko.nix", include_str!("inputs/disko.nix")),
     ("flake.nix", include_str!("inputs/flake.nix")),
+    (
+        "nico-server.nix",
+        include_str!("../../../../../packaging/nix/module.nix"),
+    ),
+    ("services.nix", include_str!("inputs/services.nix")),
 ];
 
 /// Adds the sandbox's flake from the directory `$0`, and commits.
@@ -44,5 +50,23 @@ pub(super) fn create(sandbox: &Sandbox, release: Option<&Release>) -> Result<(),
         .env("GIT_CONFIG_GLOBAL", "/dev/null")
         .env("GIT_CONFIG_SYSTEM", "/dev/null");
     command::output(&mut commit, &[])?;
+    Ok(())
+}
+
+/// Copies that repository to `/var/sandbox` on a host, for a server that moves there.
+pub(super) fn copy_to(sandbox: &Sandbox, host: &Host) -> Result<(), StateError> {
+    let relative = sandbox
+        .directory()
+        .strip_prefix("/")
+        .unwrap_or(sandbox.directory());
+    let target = host.disk().join("var/sandbox").join(relative);
+    fs::create_dir_all(&target).map_err(file_error("create", &target))?;
+    let mut copy = Command::new("cp");
+    command::output(
+        copy.arg("-r")
+            .arg(sandbox.directory().join("inputs"))
+            .arg(target),
+        &[],
+    )?;
     Ok(())
 }

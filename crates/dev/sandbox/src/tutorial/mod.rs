@@ -109,7 +109,14 @@ impl Tutorial {
         inputs::create(&sandbox, release)?;
         workstation::create(&sandbox, &git_server)?;
         for host in sandbox.hosts() {
-            prepare(host, NIXOS)?;
+            prepare(
+                host,
+                &format!(
+                    "{NIXOS}\necho {} {GIT_SERVER} >>/etc/hosts",
+                    git_server.address()
+                ),
+            )?;
+            inputs::copy_to(&sandbox, host)?;
             workstation::trust(sandbox.id(), &host.address().to_string(), host)?;
         }
         Ok(Self {

@@ -11,6 +11,7 @@ const ALLOWED: &[&str] = &[
     // The user's own files.
     "cli/src/connection.rs",
     "cli/src/connection/local.rs",
+    "cli/src/server/moving/kubeconfigs.rs",
     // The server's own credentials.
     "server/src/start.rs",
 ];

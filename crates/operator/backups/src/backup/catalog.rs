@@ -223,7 +223,13 @@ async fn import(environment: &Environment, namespace: &str, name: &str) -> Resul
             )
             .await
         };
-        if !existing.is_some_and(EtcdBackup::is_good) {
+        // The directory has another path after a move of the server.
+        let has_moved = (existing.iter().flat_map(|it| &it.status)).any(|it| {
+            it.storage.s3.is_none()
+                && storage.s3.is_none()
+                && it.location != Some(repository.location(backup))
+        });
+        if has_moved || !existing.is_some_and(EtcdBackup::is_good) {
             // One damaged record must not hide the others.
             result = result.and(add.await);
         }

@@ -6,7 +6,7 @@
 //! - [`control_planes`]: the etcd leader, learners and alarms
 //! - [`hosts`]: drift, pauses, machine IDs, reinstalled hosts and duplicate Machines
 //! - [`joins`]: joins with credentials
-//! - [`departures`]: leaving machines
+//! - [`departures`]: leaving machines; [`own_host`]: the node on which NICO runs
 //! - [`workers`]: budgets, waves and groups; [`domains`]: failure domains
 //! - [`pods`]: drains; [`nodes`]: labels and taints; [`watch`]: nodes that fail after their update
 //! - [`upkeep`]: restarts and certificates; [`power`]: plugs, maintenance and stops
@@ -21,6 +21,7 @@ mod history;
 mod hosts;
 mod joins;
 mod nodes;
+mod own_host;
 pub(crate) mod pods;
 pub(crate) mod power;
 mod progress;
@@ -231,6 +232,7 @@ pub(crate) fn of_plan(
         return Ok(());
     }
     hosts::of_plan(world, number, observed, plan)?;
+    own_host::of_plan(world, number, observed, plan)?;
     departures::of_plan(world, number, observed, plan)?;
     progress::of_plan(world, number, observed, plan)?;
     control_planes::of_plan(world, number, observed, plan)?;

@@ -158,6 +158,9 @@ impl Script {
             events.splice(..0, [Event::UseDefaults].into_iter().chain(groups));
             setup.clusters.iter_mut().for_each(Shape::use_defaults);
         }
+        if seed % 3 == 1 {
+            events.splice(..0, [Event::RunNicoOn(seed as usize / 3 % 6), Event::Probe]);
+        }
         let last = ROLLBACK.into_iter().filter(|_| seed.is_multiple_of(25));
         let fails_late = seed % 20 == 1;
         if fails_late {

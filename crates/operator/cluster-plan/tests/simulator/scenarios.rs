@@ -6,6 +6,7 @@ mod damage;
 mod deletions;
 mod late_failures;
 mod lockouts;
+mod own_host;
 mod phases;
 mod placement;
 mod power;

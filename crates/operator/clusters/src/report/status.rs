@@ -116,12 +116,24 @@ pub struct ClusterReport {
     /// Whether all backups would be lost together with the disk of the NICO server.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_only_local_backups: bool,
+    /// The machine on which NICO itself runs, if it belongs to the cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub own_host: Option<OwnHost>,
     /// The control plane.
     pub control_plane: PlaneReport,
     /// The workers.
     pub data_plane: PlaneReport,
     /// Machines that are still claimed, but are being removed from the cluster.
     pub leaving: Vec<MachineReport>,
+}
+
+/// The machine on which NICO itself runs.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct OwnHost {
+    /// Name of the Machine.
+    pub machine: String,
+    /// What that means for its updates.
+    pub message: String,
 }
 
 /// A condition that differs from that of a healthy, idle cluster.

@@ -10,6 +10,8 @@ mod machines;
 mod manifests;
 mod repository;
 mod roles;
+#[doc(hidden)]
+pub mod server_module;
 mod target;
 mod template;
 mod upgrade;

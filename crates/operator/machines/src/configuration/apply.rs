@@ -16,6 +16,7 @@ mod installing;
 mod locking;
 mod lockout;
 pub(super) mod logs;
+mod own_host;
 mod reporting;
 pub(super) mod reset;
 mod sessions;
@@ -37,6 +38,7 @@ use nico_runtime::causes::chain;
 use nico_runtime::clock;
 use nico_runtime::events::{Event, EventKind};
 use nico_runtime::status;
+use tokio::sync::OwnedSemaphorePermit;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -95,6 +97,8 @@ struct Run<'a> {
     stop: CancellationToken,
     /// Blocks disruptive MachineOperations on the host until the attempt has finished.
     lock: Option<HostLock>,
+    /// Keeps installations from starting while NICO's own host is changed.
+    installation_slots: Option<OwnedSemaphorePermit>,
 }
 
 /// The state of a system after it was delivered to a host.
@@ -127,8 +131,15 @@ pub(super) async fn apply(
         return Err(ApplyError::AwaitingSpace);
     }
     let _watch = (!attempt.only_records()).then(|| run.cancel_when_outdated());
-    // Without optimization, each caller has several copies of an unboxed future on the stack.
-    match Box::pin(run.steps()).await {
+    let can_be_resumed = run.installation() == Installation::Skip;
+    let result = tokio::select! {
+        // Without optimization, each caller has several copies of an unboxed future on the stack.
+        result = Box::pin(run.steps()) => result,
+        () = Box::pin(own_host::handover(reconciler)), if can_be_resumed => {
+            Err(StepError::Interrupted("the operator is shutting down"))
+        }
+    };
+    match result {
         Ok(()) => Ok(()),
         Err(StepError::Interrupted(reason)) => Err(ApplyError::Interrupted(reason)),
         Err(StepError::Api(error)) => Err(ApplyError::Api(error)),
@@ -156,6 +167,7 @@ impl<'a> Run<'a> {
             has_deferred_files: false,
             revisions: None,
             lock: None,
+            installation_slots: None,
             stop: reconciler.context.shutdown.child_token(),
             redactor: attempt.desired.files.redactor.clone(),
         }
@@ -263,6 +275,7 @@ impl<'a> Run<'a> {
                     let (machine, session) = (&self.attempt.machine, &copied.session);
                     verify_owner(self.reconciler, self.configuration, machine, session).await?;
                 }
+                Box::pin(self.prepare_own_host()).await?;
                 // A host that has just been installed is already in the middle of its disruption.
                 if installation != Installation::Start {
                     self.check_permit().await?;

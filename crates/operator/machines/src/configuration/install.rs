@@ -19,6 +19,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use nico_api::labels::{FULL_INSTALLATION_APPLIED, REPEAT_FULL_INSTALL};
 use nico_api::machine::Facts;
+use nico_api::operator::MOVE_ADVICE;
 use nico_api::{Machine, NixosConfiguration, NixosConfigurationStatus};
 use serde_json::{Map, Value};
 
@@ -62,6 +63,9 @@ pub(super) enum Refusal {
         /// Memory in MB.
         has: u64,
     },
+    /// The installation would erase NICO itself.
+    #[error("NICO runs on this machine; {MOVE_ADVICE}; no disk was touched")]
+    OwnHost,
     /// The machine has no disk.
     #[error("the machine has no disk to install to; check that the disk's driver is loaded")]
     NoDisk,
@@ -211,6 +215,9 @@ pub(super) fn format_time(time: &Time) -> String {
 /// # Errors
 /// [`Refusal`].
 pub(super) fn preflight(machine: &Machine, facts: &Map<String, Value>) -> Result<String, Refusal> {
+    if machine.runs_nico() {
+        return Err(Refusal::OwnHost);
+    }
     let current = Facts::new(Some(facts));
     if let (Some(recorded), Some(seen)) = (machine.facts().system_uuid(), current.system_uuid())
         && !recorded.eq_ignore_ascii_case(seen)

@@ -33,6 +33,7 @@ mod full_disk;
 mod host_errors;
 mod install;
 mod observe;
+mod outside;
 mod plan;
 mod progress;
 mod related;

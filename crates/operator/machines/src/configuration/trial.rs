@@ -8,6 +8,8 @@ use nico_runtime::clock;
 use nico_ssh::Deadlines;
 
 use super::controller::Reconciler;
+use super::desired::{Purpose, Request};
+use super::outside;
 use super::progress::Progress;
 use super::step_error::StepError;
 use crate::nix::host;
@@ -36,6 +38,22 @@ pub(super) async fn advance(
     let verdict = configuration
         .trial_verdict()
         .filter(|_| judged == boot.as_ref());
+    // NICO's own host has taken the direct login above for the proof that its network works.
+    let time = Request::read(configuration, Purpose::Install).map(|it| it.boot_timeout);
+    if let Some(id) = &boot
+        && verdict != Some(false)
+        && Box::pin(outside::stays_locked_out(
+            reconciler,
+            machine,
+            time.unwrap_or_default(),
+        ))
+        .await?
+    {
+        host::end_locked_out_trial(&session, id).await?;
+        return Err(StepError::Interrupted(
+            "the host falls back from its trial boot",
+        ));
+    }
     if let Some(id) = &boot
         && (verdict.is_some() || !configuration.labels().contains_key(CLUSTER))
     {

@@ -55,6 +55,8 @@ const MAX_FACTER_BYTES: usize = 512 * 1024;
 pub(super) struct Observed {
     /// The machine's response, or the reason why the probe failed.
     pub(super) contact: Result<Contact, Failure>,
+    /// Whether this process runs on the host, and cannot leave it by itself.
+    pub(super) runs_nico: bool,
 }
 
 /// The result of a successful probe.
@@ -191,7 +193,19 @@ impl Prober {
         let namespace = machine.namespace().unwrap_or_default();
         self.metrics
             .connected(&namespace, result, started.elapsed());
-        Ok(Observed { contact })
+        let is_own = match &contact {
+            Ok(contact) => {
+                (contact.identity.boot_id.as_deref()).is_some_and(nico_power::is_own_boot)
+            }
+            // A server that was restored elsewhere must not take a lost host for its own.
+            Err(_) => machine.runs_nico() && nico_power::is_own_host(machine),
+        };
+        // A drain moves a Pod to another node, so its host needs no special care.
+        let is_pod = std::env::var_os("KUBERNETES_SERVICE_HOST").is_some();
+        Ok(Observed {
+            contact,
+            runs_nico: is_own && !is_pod,
+        })
     }
 
     /// Reads the current IDs of a Machine's host. Returns `None` if it is unreachable.

@@ -7,7 +7,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 use nico_api::condition::{self, ConditionStatus};
 use nico_api::machine::conditions::{
-    DUPLICATE, HARDWARE_INSPECTED, NEEDS_CLEANUP, REACHABLE, READY,
+    DUPLICATE, HARDWARE_INSPECTED, NEEDS_CLEANUP, REACHABLE, READY, RUNS_NICO,
 };
 use nico_api::reason::MachineReason;
 use nico_api::{Machine, MachineStatus};
@@ -20,7 +20,7 @@ use super::observe::{Failure, Observed, ProbeOptions, Scan};
 use crate::claim;
 
 /// The conditions that this controller writes; others belong to other controllers.
-const OWNED_CONDITIONS: [&str; 4] = [REACHABLE, HARDWARE_INSPECTED, DUPLICATE, READY];
+const OWNED_CONDITIONS: [&str; 5] = [REACHABLE, HARDWARE_INSPECTED, DUPLICATE, RUNS_NICO, READY];
 
 /// The number of probe intervals after the last successful probe during which a machine stays
 /// discoverable despite failed probes (the grace period).
@@ -149,6 +149,7 @@ pub(super) fn plan(
                 && failure.reason != MachineReason::ManagedByAnotherServer => {}
         Err(failure) => draft.failed(failure, seen, intervals),
     }
+    draft.set_runs_nico(observed.runs_nico);
     draft.set_ready();
     let after = draft.status;
 
@@ -236,6 +237,18 @@ impl Draft<'_> {
                 &duplicate.message(),
             ),
             None => condition::remove(&mut self.status.conditions, DUPLICATE),
+        }
+    }
+
+    fn set_runs_nico(&mut self, runs_nico: bool) {
+        match runs_nico {
+            true => self.set(
+                RUNS_NICO,
+                ConditionStatus::True,
+                MachineReason::OwnHost,
+                "NICO runs on this host",
+            ),
+            false => condition::remove(&mut self.status.conditions, RUNS_NICO),
         }
     }
 

@@ -377,6 +377,23 @@ pub async fn end_trial(
     .await
 }
 
+/// Makes a host fall back from the trial in the boot with the ID `boot`, because no other host can log in.
+pub(crate) async fn end_locked_out_trial(session: &Session, boot: &str) -> Result<(), HostError> {
+    let (arguments, redactor) = (["judge", boot, "locked-out"], Redactor::default());
+    match run(
+        session,
+        "end the trial boot",
+        &arguments,
+        COMMAND_TIMEOUT,
+        &redactor,
+    )
+    .await
+    {
+        Err(error) if error.is_lost_connection() => Ok(()),
+        result => result.map(drop),
+    }
+}
+
 /// Removes the record of a finished attempt after its result was reported.
 ///
 /// # Errors

@@ -179,7 +179,7 @@ fallback_cause() {
     journalctl --quiet --boot=-1 --priority=err --lines=12 --output=cat --no-pager
 } 2>/dev/null
 
-# usage: judge BOOT keep|check|fail
+# usage: judge BOOT keep|check|fail|locked-out
 judge() {
   acquire || exit "$busy"
   trap release EXIT
@@ -187,6 +187,8 @@ judge() {
   [ "$2" != check ] || compare_booted_units
   if [ "$2" = fail ]; then
     fall_back 'its Node did not become healthy'
+  elif [ "$2" = locked-out ]; then
+    fall_back 'no other node could log in'
   elif [ -n "$broken" ]; then
     fall_back "these units are down:$broken"
   elif ! keep_trial; then

@@ -128,6 +128,9 @@ pub(crate) fn predict(
     }
     if !rollout.steps.is_empty() {
         prediction.remarks.extend(delays(observed, now));
+        prediction
+            .remarks
+            .extend(plan::forecast::own_host_of(observed));
     }
     let drained = Vec::from_iter(prediction.drained.iter().filter_map(|it| it.parse().ok()));
     (prediction.remarks).extend(plan::forecast::of(observed, &drained));

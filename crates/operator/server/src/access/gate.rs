@@ -25,6 +25,8 @@ use super::changes::Entry;
 use crate::audit::{self, TARGET};
 use crate::kubeconfigs::{ADMIN, Credential, Issued, Refusal, Registry, SERVER};
 use crate::login::Role;
+use crate::moving::{self, Stage};
+use crate::status::Monitor;
 
 /// The group of the kubeconfigs with the role `view`, and the name of its ClusterRole.
 pub(crate) const VIEWERS: &str = "nico:view";
@@ -40,6 +42,7 @@ const MAX_SEEN: usize = 4096;
 pub(crate) struct Gate {
     registry: watch::Receiver<Registry>,
     status: watch::Receiver<ServerStatus>,
+    stage: watch::Receiver<Option<Stage>>,
     /// The fingerprint of the certificate that the server's own controllers use. Its key is never stored.
     own_certificate: OnceLock<String>,
     /// The kubeconfig IDs and addresses whose first use is logged.
@@ -54,13 +57,11 @@ struct Claims {
 }
 
 impl Gate {
-    pub(crate) fn new(
-        registry: watch::Receiver<Registry>,
-        status: watch::Receiver<ServerStatus>,
-    ) -> Self {
+    pub(crate) fn new(registry: watch::Receiver<Registry>, monitor: &Monitor) -> Self {
         Self {
             registry,
-            status,
+            status: monitor.subscribe(),
+            stage: monitor.stage.subscribe(),
             own_certificate: OnceLock::new(),
             seen: Mutex::default(),
         }
@@ -117,6 +118,14 @@ impl Interceptor for Gate {
             let text =
                 "[-]storage failed: cannot write to the data directory\nreadyz check failed\n";
             return (StatusCode::INTERNAL_SERVER_ERROR, text).into_response();
+        }
+        // The other server would not have such a change.
+        if self.stage.borrow().is_some() && !request.method().is_safe() {
+            let is_own = (certificate.iter())
+                .any(|it| self.own_certificate.get() == Some(&fingerprint_of(it)));
+            if moving::refuses_write(request.uri().path(), is_own) {
+                return Failure::new(StatusCode::LOCKED, moving::UNFINISHED).into_response();
+            }
         }
         // These routes log their own actions, and a login link's path must stay out of the log.
         let first = request.uri().path().split('/').nth(1);

@@ -6,6 +6,7 @@
 mod encrypt;
 mod files;
 mod heartbeats;
+mod moves;
 
 use std::fs::{self, File, OpenOptions, Permissions, TryLockError};
 use std::io::{self, ErrorKind, Write};
@@ -16,11 +17,13 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use nico_apiserver::storage::{Cipher, Durable, OpenError, Revision, Storage, Stored};
 use nico_runtime::files::PARTIAL;
+use nico_runtime::server_status::MOVED_FILE;
 
 use crate::backup::Backup;
 use crate::encryption::{AgeKeys, DataKey};
 use crate::error::Error;
 use crate::kubeconfigs::Registry;
+use crate::moving::{ARRIVAL_FILE, RECOVERY_KEY_FILE};
 use files::{create_directory, discard, names, read, rename, sync, write};
 
 /// The layout version of an unencrypted directory. Format 1 is the directory of `nico apiserver
@@ -37,6 +40,16 @@ const SERVER_FILE: &str = "certificates/server.pem";
 const ACCESS_FILE: &str = "access.json";
 /// The data key, encrypted with age. The directory is encrypted if this file exists.
 const KEY_FILE: &str = "key.age";
+
+/// What may be in a directory in which no server has run: a move and a recovery write their files first.
+const BEFORE_FIRST_START: [&str; 6] = [
+    "lost+found",
+    "admin.kubeconfig",
+    "etcd-backups",
+    ARRIVAL_FILE,
+    MOVED_FILE,
+    RECOVERY_KEY_FILE,
+];
 
 /// The prefix of the directories in `backups/` with the objects that a restore replaced.
 const REPLACED: &str = "replaced-";
@@ -373,8 +386,9 @@ impl DataDirectory {
             }
             Ok(number) => number.is_ok(),
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                let is_ignorable =
-                    |name: &String| name == "lost+found" || name.starts_with(PARTIAL);
+                let is_ignorable = |name: &String| {
+                    BEFORE_FIRST_START.contains(&&**name) || name.starts_with(PARTIAL)
+                };
                 self.has_objects() || names(&self.path)?.iter().all(is_ignorable)
             }
             Err(error) => return Err(Error::file(&file)(error)),
@@ -405,6 +419,7 @@ impl DataDirectory {
         if !restored.exists() {
             return Ok(());
         }
+        discard(&self.path.join(MOVED_FILE))?;
         if objects.exists() {
             let now = Timestamp::now().strftime("%Y%m%dT%H%M%S%.3fZ");
             rename(&objects, &self.backups().join(format!("{REPLACED}{now}")))?;

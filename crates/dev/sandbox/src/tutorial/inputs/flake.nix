@@ -1,11 +1,12 @@
-# A fake for the flakes of nixpkgs and disko. Modules are evaluated against the options in ./nixpkgs,
-# and their settings for Kubernetes, the virtual IP, SSH, /etc and the activation become a system for a sandbox
+# A fake for the flakes of nixpkgs, disko and NICO. Modules are evaluated against the options in ./nixpkgs,
+# and their settings for Kubernetes, the virtual IP, services, SSH, /etc and the activation become a system for a sandbox
 # host. The sandbox copies its own flake to ./sandbox.
 {
   outputs =
     { self }:
     let
       platform = import ./sandbox/platform.nix;
+      lib = import ./nixpkgs/lib;
       pkgs = self.legacyPackages.${platform};
 
       # The sandbox has a real release of at most one distribution.
@@ -22,12 +23,13 @@
         let
           inherit (config.users.users.root.openssh.authorizedKeys) keyFiles;
           parts = import ./sandbox/from-modules.nix {
-            inherit config packages pkgs specialArgs;
-            lib = import ./nixpkgs/lib;
+            inherit config lib packages pkgs specialArgs;
           };
         in
         import ./sandbox/system.nix { inherit platform; } {
-          inherit (parts) packages units;
+          inherit (parts) packages;
+          inherit (config.boot) kernelParams;
+          units = parts.units // import ./services.nix { inherit config lib; };
           name = config.networking.hostName;
           etc = parts.etc // {
             ${if config.time.timeZone != null then "timezone" else null} = "${config.time.timeZone}\n";
@@ -41,6 +43,16 @@
     in
     {
       nixosModules.disko = ./disko.nix;
+      # The real module, with the `nico` that every host has. A server on a host finds these inputs where the workstation has them.
+      nixosModules.default =
+        { config, ... }:
+        {
+          imports = [ ./nico-server.nix ];
+          services.nico-server.package = { outPath = "/opt/nico"; };
+          systemd.services = lib.mkIf config.services.nico-server.enable {
+            nico-server.preStart = "cp -rf /var/sandbox/run/* /run";
+          };
+        };
       legacyPackages.${platform} = import ./nixpkgs { system = platform; };
       lib.nixosSystem =
         arguments:

@@ -23,6 +23,9 @@ pub struct Host {
     /// Whether NICO can change the host: it is reachable over SSH, is not in maintenance, is not
     /// the host of another Machine, and no restore keeps it out.
     pub is_available: bool,
+    /// Whether NICO itself runs on the host.
+    #[doc(hidden)]
+    pub runs_nico: bool,
     pub(crate) power: Power,
     /// The service that runs Kubernetes; `None` unless the host has just responded to an inspection.
     pub(crate) service: Option<Service>,
@@ -131,6 +134,7 @@ impl Host {
                 .flat_map(|it| &it.unhealthy_nodes)
                 .find(|it| it.machine == name.as_str())
                 .and_then(|it| Some(it.missing_since.as_ref()?.0)),
+            runs_nico: view.machine.is_some_and(nico_api::Machine::runs_nico),
             power: Power::of(view),
             is_emptied: view.machine.is_some_and(Mark::is_rejoining),
             is_unreachable: view.machine.is_some_and(|it| !it.is_discoverable()),

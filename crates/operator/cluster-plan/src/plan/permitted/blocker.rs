@@ -8,6 +8,7 @@ use nico_api::KubernetesCluster;
 use nico_api::kubernetes_cluster::{Awaited, BlockerStatus, Change, Rollback};
 use nico_api::names::MachineName;
 use nico_api::node_change::{Phase, Unreadable};
+use nico_api::operator::MOVE_ADVICE;
 use nico_api::reason::{BlockerClass, BlockerReason};
 use nico_api::stored::Stored;
 use nico_drain::Remaining;
@@ -122,6 +123,8 @@ pub enum Blocker {
     InMaintenance(MachineName),
     #[error("{0}")]
     RemovalNotApproved(String),
+    #[error("NICO runs on it; {MOVE_ADVICE}")]
+    OwnHost,
     #[error("{0}")]
     SettingNotApproved(String),
     #[error("{0}")]
@@ -241,6 +244,7 @@ impl Blocker {
             Self::MaxUnavailable { .. } | Self::GroupUnavailable(..) => Reason::MaxUnavailable,
             Self::VersionSkew(_) => Reason::VersionSkew,
             Self::RemovalNotApproved(_) => Reason::RemovalNotApproved,
+            Self::OwnHost => Reason::OwnHost,
             Self::SettingNotApproved(_) => Reason::SettingNotApproved,
             Self::Remediation(_) | Self::PowerControl(_) => Reason::RemediationStopped,
             Self::BackupFirst(_) => Reason::BackupFirst,

@@ -19,6 +19,9 @@ use super::stage::Stage;
 /// is down does not wait for other machines.
 pub(crate) fn machine(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
     let (input, facts, departure) = (cluster.input, machine.facts, machine.departure);
+    if machine.host.runs_nico {
+        return vec![Blocker::OwnHost];
+    }
     let mut pending = input.pending_removals.iter();
     if let Some(removal) = pending.find(|it| it.machine == machine.machine.as_str()) {
         return vec![Blocker::RemovalNotApproved(removal.message.clone())];

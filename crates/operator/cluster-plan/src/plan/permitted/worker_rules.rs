@@ -6,7 +6,7 @@ use nico_api::kubernetes_cluster::Change;
 use super::blocker::{Blocker, after, names};
 use super::cluster::{ClusterState, RolloutNode};
 use super::stage::Stage;
-use super::{gates, harmless};
+use super::{gates, harmless, own_host};
 use crate::plan::known::readiness::MachineState;
 use crate::role::Role;
 
@@ -33,7 +33,10 @@ pub(super) fn earlier_groups(
         };
         // A worker that is still being staged at this point is down.
         let waiting = cluster.that(|it| {
-            is_member(it) && it.stage.is_part_of_rollout() && it.stage != Stage::Staging
+            is_member(it)
+                && it.stage.is_part_of_rollout()
+                && it.stage != Stage::Staging
+                && !own_host::goes_last(cluster, it)
         });
         let down = cluster.that(|it| is_member(it) && !it.machine.facts.is_serving());
         let size = cluster.that(is_member).len();

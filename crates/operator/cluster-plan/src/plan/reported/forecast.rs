@@ -2,6 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use kube::ResourceExt;
+use nico_api::Machine;
+use nico_api::labels::OUTSIDE_LOGIN;
 use nico_api::names::MachineName;
 
 use crate::observed::Observed;
@@ -9,6 +12,35 @@ use crate::observed::pods::{Owner, Pods, Resident};
 use crate::plan::known::inventory::Inventory;
 use crate::plan::known::listing::list;
 use crate::plan::known::webhooks::last_backends;
+
+/// Describes the machine of a cluster on which NICO itself runs.
+pub fn own_host<'a>(
+    machines: impl IntoIterator<Item = &'a Machine>,
+) -> Option<(&'a Machine, String)> {
+    let machines = Vec::from_iter(machines);
+    let own = *machines.iter().find(|it| it.runs_nico())?;
+    let was_unchecked = (own.annotations().get(OUTSIDE_LOGIN)).is_some_and(|it| it == "false");
+    let consequence = match machines.len() {
+        1 => "the only node, so an update that locks other hosts out is not noticed",
+        _ if was_unchecked => {
+            "which is updated last; no other node could log in before its last update, so a lock-out was not ruled out"
+        }
+        _ => "which is updated last",
+    };
+    Some((
+        own,
+        format!("NICO runs on {}, {consequence}", own.name_any()),
+    ))
+}
+
+/// Does the same for an observed cluster.
+pub fn own_host_of(observed: &Observed) -> Option<String> {
+    let inventory = Inventory::of(observed);
+    let members = inventory
+        .iter()
+        .filter(|(_, view)| view.configuration.is_some());
+    own_host(members.filter_map(|(_, view)| view.machine)).map(|(_, message)| message)
+}
 
 /// Returns one sentence for each effect of draining these machines. There are none unless the Pods of all Nodes were requested.
 pub fn of<'a>(

@@ -6,13 +6,14 @@
 //! from the objects that exist, not from the status, so the cleanup is complete no matter what state
 //! the cluster was in when it was deleted.
 //!
-//! No host is reset if the cluster is protected or paused, until a user has confirmed the deletion.
+//! No host is reset if the cluster is protected or paused, until a user has confirmed the deletion, nor while NICO runs on one.
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::conditions::READY;
-use nico_api::{NixosConfiguration, condition};
+use nico_api::operator::MOVE_ADVICE;
+use nico_api::{Machine, NixosConfiguration, condition};
 
 use super::{backups, secret_actions};
 use crate::action::Action;
@@ -39,6 +40,15 @@ pub fn next(inventory: &Inventory<'_>, now: Timestamp) -> Deletion {
     let observed = inventory.observed;
     if let Some(deletion) = without_resets(observed) {
         return deletion;
+    }
+    let own_host = inventory.iter().find(|(_, view)| {
+        view.configuration.is_some() && view.machine.is_some_and(Machine::runs_nico)
+    });
+    if let Some((name, _)) = own_host.filter(|_| !observed.cluster.spec.adopted) {
+        return Deletion {
+            actions: vec![],
+            message: format!("NICO runs on {name}; {MOVE_ADVICE}"),
+        };
     }
     if let Some(restore) = &observed.restore {
         let message = format!("waiting for the end of EtcdRestore {}", restore.name_any());

@@ -93,7 +93,7 @@ fn etcd_is_healthy(world: &World, number: usize, machine: &MachineName) -> Resul
     }
 }
 
-/// A healthy etcd leader is updated only after every other control plane node on which the revision is staged.
+/// A healthy etcd leader is updated only after every other control plane node on which the revision is staged, except NICO's own.
 fn leader_is_last(
     world: &World,
     number: usize,
@@ -111,6 +111,7 @@ fn leader_is_last(
         let name = machine_of(other);
         let object = &world.machines[&name];
         name != *machine
+            && !object.runs_nico()
             && role_of(other) == Role::ControlPlane
             && etcd.is_voter(&name)
             && has_joined(world, number, other)

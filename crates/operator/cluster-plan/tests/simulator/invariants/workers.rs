@@ -122,7 +122,8 @@ pub(super) fn keep_their_order(
         let machine = &world.machines[&machine_of(it)];
         let is_waiting = has_reason(it, ConfigurationReason::Staged)
             && machine.is_discoverable()
-            && !machine.spec.maintenance;
+            && !machine.spec.maintenance
+            && !machine.runs_nico();
         is_waiting || !it.spec.hold && NodeChange::of(it).changing_since.is_some()
     };
     let dead = canaries

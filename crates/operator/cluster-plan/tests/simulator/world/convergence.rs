@@ -1,9 +1,10 @@
 //! Clears all faults and runs the clusters until they converge.
 
 use nico_api::condition;
-use nico_api::kubernetes_cluster::RolloutOrder;
 use nico_api::kubernetes_cluster::conditions::ROLLING_OUT;
+use nico_api::kubernetes_cluster::{KubernetesClusterStatus, RolloutOrder};
 use nico_api::names::MachineName;
+use nico_api::operator::MOVE_ADVICE;
 use nico_api::reason::ClusterReason;
 use nico_cluster_plan::role::Role;
 
@@ -100,6 +101,7 @@ impl World {
             self.recover_power();
             self.end_maintenance();
             self.follow_refusals();
+            self.move_the_server();
             self.fix_workloads();
             self.push_fixes();
             self.continue_restarts();
@@ -117,6 +119,24 @@ impl World {
             }
         }
         invariants::of_final_state(self)
+    }
+
+    /// Simulates a user who moves the server off its node, but only if a status asks for that.
+    fn move_the_server(&mut self) {
+        let asks = |status: &KubernetesClusterStatus| {
+            let blockers = status.blockers.iter().map(|it| &it.message);
+            let mut messages = blockers.chain(status.conditions.iter().map(|it| &it.message));
+            messages.any(|it| it.contains(MOVE_ADVICE))
+        };
+        if self
+            .clusters
+            .iter()
+            .flat_map(|it| &it.object.status)
+            .any(asks)
+            && self.own_host.take().is_some()
+        {
+            self.log("the user moves the server");
+        }
     }
 
     /// Simulates a user who pushes one good commit, but only if a rollout has failed or a host needs another commit

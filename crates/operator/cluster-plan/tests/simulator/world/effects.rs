@@ -287,7 +287,7 @@ impl World {
         &mut self.clusters[number % count]
     }
 
-    pub(super) fn host_name(&self, number: usize) -> MachineName {
+    pub(crate) fn host_name(&self, number: usize) -> MachineName {
         self.hosts
             .keys()
             .nth(number % self.hosts.len())

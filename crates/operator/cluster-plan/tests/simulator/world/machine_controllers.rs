@@ -3,11 +3,13 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use nico_api::NixosConfiguration;
+use nico_api::condition::{self, ConditionStatus};
 use nico_api::kubernetes_cluster::MaintenanceScope;
 use nico_api::labels::{FAILED_ROLLOUT, PAUSED, permit_expiry};
+use nico_api::machine::conditions::RUNS_NICO;
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::{RebootPolicy, StagedSystem};
-use nico_api::reason::ConfigurationReason as Reason;
+use nico_api::reason::{ConfigurationReason as Reason, MachineReason};
 use nico_cluster_plan::plan::cluster_init::join_target_in_spec;
 use nico_cluster_plan::plan::configuration::is_same_revision;
 use nico_cluster_plan::plan::drift;
@@ -260,6 +262,7 @@ impl World {
             if is_reachable {
                 self.record_machine_id(&name, machine_id);
             }
+            self.record_own_host(&name);
             let machine = self.machines.get(&name);
             let status = machine.map(|machine| machine.status.as_ref());
             if status
@@ -272,6 +275,31 @@ impl World {
                     status.last_seen_time = seen.or(status.last_seen_time.take());
                 });
             }
+        }
+    }
+
+    fn record_own_host(&mut self, name: &MachineName) {
+        let (is_own, now) = (self.own_host == Some(self.hosts[name].number), at(self.now));
+        if self
+            .machines
+            .get(name)
+            .is_some_and(|it| it.runs_nico() != is_own)
+        {
+            self.change(name, |machine| {
+                let conditions = &mut machine.status.get_or_insert_default().conditions;
+                match is_own {
+                    true => condition::set(
+                        conditions,
+                        RUNS_NICO,
+                        ConditionStatus::True,
+                        MachineReason::OwnHost,
+                        "",
+                        None,
+                        now,
+                    ),
+                    false => condition::remove(conditions, RUNS_NICO),
+                }
+            });
         }
     }
 

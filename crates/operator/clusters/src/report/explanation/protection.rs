@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use nico_api::explanation::{Level, Notice};
-use nico_api::reason::ClusterReason as Reason;
+use nico_api::reason::{BlockerReason, ClusterReason as Reason};
 use nico_api::settings::SettingChange;
 
 use super::{Subject, listed};
@@ -33,9 +33,32 @@ pub(super) fn other_server(subject: &Subject<'_>) -> Option<Notice> {
 pub(super) fn notices(subject: &Subject<'_>) -> impl Iterator<Item = Notice> {
     deletion(subject)
         .into_iter()
+        .chain(own_host(subject))
         .chain(removals(subject))
         .chain(settings(subject))
         .chain(taints(subject))
+}
+
+fn own_host(subject: &Subject<'_>) -> Option<Notice> {
+    let (machine, reason) = (
+        &subject.report.own_host.as_ref()?.machine,
+        BlockerReason::OwnHost,
+    );
+    let is_removed = (subject.report.blockers.iter()).any(|it| it.reason == reason.as_str());
+    let (what, target) = match subject.is_deleted() && !subject.cluster.spec.adopted {
+        true => ("the deletion of the cluster".to_owned(), "--here"),
+        false if is_removed => (format!("the removal of {machine}"), "MACHINE"),
+        false => return None,
+    };
+    Some(Notice {
+        level: Level::Warning,
+        reason: reason.to_string(),
+        what: format!("{what} waits for the NICO server to move"),
+        cause: format!("NICO runs on {machine}, and never resets its own host"),
+        next_step: format!("Run {}.", subject.command("server move", target)),
+        machines: vec![machine.clone()],
+        ..Notice::default()
+    })
 }
 
 fn settings(subject: &Subject<'_>) -> Option<Notice> {

@@ -75,7 +75,7 @@ pub fn of(observed: &Observed, intervals: &Intervals, now: Timestamp) -> PlanRep
         report.remarks.push(first.to_owned());
     }
     steps.extend(kubeconfig_step(observed, &assessment, now));
-    report.later = later(&assessment, &steps, plan.status.etcd.as_ref());
+    report.later = later(observed, &assessment, &steps, plan.status.etcd.as_ref());
     report.drains = drains(observed, &assessment);
     report.waits_for = waits(observed, &assessment);
     if steps.is_empty() {
@@ -96,6 +96,7 @@ pub fn of(observed: &Observed, intervals: &Intervals, now: Timestamp) -> PlanRep
     report
         .remarks
         .extend(placement::describe(observed, &assessment));
+    report.remarks.extend(plan::forecast::own_host_of(observed));
     report.remarks.extend(caveats(observed));
     report.steps = steps;
     report
@@ -163,6 +164,7 @@ fn kubeconfig_step(
 
 /// Returns the outdated machines that no current step affects, in rollout order.
 fn later(
+    observed: &Observed,
     assessment: &Assessment,
     steps: &[StepReport],
     etcd: Option<&EtcdClusterStatus>,
@@ -185,14 +187,19 @@ fn later(
         Some(RolloutOrder::ControlPlaneFirst) => [Role::ControlPlane, Role::Worker],
         _ => [Role::Worker, Role::ControlPlane],
     };
-    order
+    let strategy = observed.cluster.spec.rollout();
+    let mut members = Vec::from_iter(&assessment.members);
+    members.sort_by_key(|member| {
+        (
+            member.follows_control_plane(&strategy),
+            member.role != order[0],
+            member.host.runs_nico,
+            leader == Some(member.machine.as_str()),
+            member.batch(),
+        )
+    });
+    members
         .into_iter()
-        .flat_map(|role| {
-            let mut members =
-                Vec::from_iter(assessment.members.iter().filter(|it| it.role == role));
-            members.sort_by_key(|member| (leader == Some(member.machine.as_str()), member.batch()));
-            members
-        })
         .filter(|member| is_changing && step.order.is_some() && !member.is_current())
         .filter(|member| !has_step(member) && !step.in_progress.contains(&member.machine))
         .map(|member| member.machine.to_string())

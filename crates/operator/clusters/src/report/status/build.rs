@@ -87,10 +87,20 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster, now: Timestamp) 
         has_only_local_backups: snapshot.server.has_local_backups
             && status.revision.is_some()
             && cluster.spec.backup.iter().all(|it| it.storage.s3.is_none()),
+        own_host: None,
         leaving: inputs.leaving(&shown),
         control_plane,
         data_plane,
     };
+    let machines =
+        (report.machines()).filter_map(|it| snapshot.machines.get(&report.namespace, &it.name));
+    report.own_host =
+        nico_cluster_plan::plan::forecast::own_host(machines).map(|(machine, message)| {
+            super::OwnHost {
+                machine: machine.name_any(),
+                message,
+            }
+        });
     let systems = inputs
         .configurations
         .values()

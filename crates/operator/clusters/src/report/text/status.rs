@@ -76,6 +76,12 @@ fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
             .has_only_local_backups
             .then(|| Span::new(Tone::Faint, ONLY_LOCAL)),
     );
+    notes.extend(
+        cluster
+            .own_host
+            .iter()
+            .map(|it| Span::new(Tone::Faint, &it.message)),
+    );
     // The activity names the blockers of a rollout, but not those of a reboot.
     let reboots = cluster.blockers.iter();
     let reboots = reboots

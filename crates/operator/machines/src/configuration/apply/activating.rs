@@ -118,6 +118,7 @@ impl Run<'_> {
                 Some(response) if !is_lost => {
                     let mut state = response?;
                     if state.awaits_login {
+                        Box::pin(self.await_outside_login()).await?;
                         // A firewall lets an established connection pass.
                         session = self.reconnect().await?;
                         state = host::report_login(&session, &self.redactor).await?;

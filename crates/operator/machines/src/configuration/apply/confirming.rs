@@ -22,6 +22,7 @@ const BOOT_TIMEOUT: Duration = Duration::from_secs(900);
 impl Run<'_> {
     /// Confirms the activation over a new connection and verifies that the host runs the system.
     pub(super) async fn confirm(&mut self, system: &StorePath) -> Result<Applied, StepError> {
+        Box::pin(self.await_outside_login()).await?;
         let session = self.reconnect().await?;
         let host_request = HostRequest::Confirm(self.name());
         let state = self.request_with_retry(session, &host_request).await?;
@@ -74,6 +75,7 @@ impl Run<'_> {
             )
             .await?;
         } else {
+            Box::pin(self.check_outside_login_after_boot()).await?;
             self.progress.set_trial(None, clock::now());
         }
         Ok(applied)

@@ -86,6 +86,9 @@ impl Run<'_> {
     }
 
     async fn log_in(&self) -> Option<HostState> {
+        if Box::pin(self.is_locked_out()).await {
+            return None;
+        }
         let (machine, deadlines) = (self.machine().await, Deadlines::default());
         let session = Box::pin(self.reconciler.access.connect(&machine, &deadlines))
             .await

@@ -13,9 +13,12 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::labels::{CLUSTER, FORCE_REMOVE, RESTORED, ROLE};
 use nico_api::nixos_configuration::Outcome;
+use nico_api::operator::MOVE_ADVICE;
+use nico_api::reason::ConfigurationReason;
 use nico_api::{Machine, NixosConfiguration};
+use nico_runtime::category::Category;
 
-use super::super::desired::Purpose;
+use super::super::desired::{Blocker, Purpose};
 use super::super::observe::{Observed, has_finalizer};
 use super::super::progress::{Progress, touched_the_host};
 use super::turn::{Permission, is_adopted};
@@ -75,6 +78,17 @@ pub(super) fn plan(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) 
                 "NixosConfiguration {name} was removed by force; its system is still on the host"
             )
         }));
+    }
+    let is_reset = touched && (observed.desired.is_some() || is_cluster_member(configuration));
+    if is_reset && machine.runs_nico() {
+        let blocker = Blocker {
+            step: None,
+            reason: ConfigurationReason::OwnHost,
+            message: format!("NICO runs on {}; {MOVE_ADVICE}", machine.name_any()),
+            category: Category::Waiting,
+            retry_in: None,
+        };
+        return blocked(observed, purpose, &blocker, policy, now);
     }
     let stop = Action::StopKubernetes {
         machine: machine.clone(),

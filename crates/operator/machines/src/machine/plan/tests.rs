@@ -42,6 +42,7 @@ fn successful_probe(facts: Option<Result<&str, &str>>) -> Observed {
         facter: None,
     });
     Observed {
+        runs_nico: false,
         contact: Ok(Contact {
             host_key: key(1).public_key().clone(),
             jump_host_keys: vec![],
@@ -56,6 +57,7 @@ fn successful_probe(facts: Option<Result<&str, &str>>) -> Observed {
 
 fn failed_probe(reason: MachineReason) -> Observed {
     Observed {
+        runs_nico: false,
         contact: Err(Failure {
             reason,
             category: Category::Transient,

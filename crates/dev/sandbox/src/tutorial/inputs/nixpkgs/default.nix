@@ -20,16 +20,22 @@ let
     "curl"
     "ethtool"
     "flannel"
+    "git"
+    "git-lfs"
+    "gnupg"
     "iproute2"
     "iptables"
     "k3s"
     "keepalived"
     "kmod"
     "nix"
+    "nixos-anywhere"
+    "openssh"
     "procps"
     "rke2"
     "socat"
     "util-linux"
+    "zstd"
   ];
   named = map (name: {
     inherit name;

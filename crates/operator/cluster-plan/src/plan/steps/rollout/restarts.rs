@@ -41,11 +41,15 @@ pub(super) fn plan(planner: &mut Planner<'_>, has_failed_rollout: bool) -> Vec<O
     if outcomes.iter().any(|(_, outcome)| outcome.is_err()) {
         queue.retain(|(_, need)| !need.is_requested);
     }
-    // Control plane nodes have the certificates that the others depend on. The etcd leader is the last of them.
+    // Control plane nodes have the certificates that the others depend on. The etcd leader and NICO's own host are the last of them.
     queue.sort_by_key(|&(machine, need)| {
         let is_leader = input.peer_of(machine).is_some_and(|it| it.is_leader);
         let urgency = std::cmp::Reverse(need.urgency);
-        let role = (!machine.is_control_plane(), is_leader);
+        let role = (
+            !machine.is_control_plane(),
+            machine.host.runs_nico,
+            is_leader,
+        );
         (
             !is_drained_for(machine, need),
             machine.facts.is_serving(),

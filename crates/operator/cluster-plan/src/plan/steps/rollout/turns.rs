@@ -15,7 +15,7 @@ use crate::plan::permitted::cluster::{ClusterState, RolloutNode};
 use crate::plan::permitted::disruption::Disruption;
 use crate::plan::permitted::order::Order;
 use crate::plan::permitted::stage::Stage;
-use crate::plan::permitted::{disruption, gates, order, outage};
+use crate::plan::permitted::{disruption, gates, order, outage, own_host};
 
 /// Stages the desired revision and, once it is on every machine, starts the next updates.
 ///
@@ -142,8 +142,8 @@ fn stage(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
 /// Starts the updates of one role, up to the first one that is blocked.
 ///
 /// Unhealthy machines go first, because the revision may repair them; an unhealthy control plane node
-/// does not even wait for its role's turn. The etcd leader goes last, so that a rollout causes only one
-/// election.
+/// does not even wait for its role's turn. The etcd leader goes late, so that a rollout causes few
+/// elections, and NICO's own host goes last.
 fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
     let input = planner.cluster.input;
     let is_turn = is_turn_of(role, &planner.cluster, first);
@@ -164,11 +164,15 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
             // A node that only lacks its scheduler may have the last API server.
             machine.facts.has(ApiServerWorks),
             peer.is_none_or(|peer| peer.problem.is_none()),
+            machine.host.runs_nico,
             peer.is_some_and(|peer| peer.is_leader),
             machine.placement.key(),
         )
     });
     for (place, &machine) in queue.iter().enumerate() {
+        if own_host::awaits_others(&planner.cluster, machine) {
+            continue;
+        }
         if let Some(blocker) = super::health::unfinished(input, machine) {
             return planner.block(machine, Change::Update, [blocker]);
         }
@@ -196,14 +200,17 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
 }
 
 /// Whether the machines of `role` may be updated now. The role that goes second waits for all machines of
-/// the first role, except those on which the revision cannot be staged.
+/// the first role, except those on which the revision cannot be staged, and NICO's own if it follows the control plane.
 fn is_turn_of(role: Role, cluster: &ClusterState<'_>, first: RolloutOrder) -> bool {
     let first = match first {
         RolloutOrder::ControlPlaneFirst => Role::ControlPlane,
         RolloutOrder::WorkersFirst | RolloutOrder::Auto => Role::Worker,
     };
-    let is_done =
-        |it: &RolloutNode<'_>| !it.stage.is_part_of_rollout() || it.stage == Stage::Staging;
+    let is_done = |node: &RolloutNode<'_>| {
+        let is_deferred = own_host::goes_last(cluster, node)
+            && node.machine.follows_control_plane(cluster.input.strategy);
+        !node.stage.is_part_of_rollout() || node.stage == Stage::Staging || is_deferred
+    };
     role == first || cluster.of_role(first).all(is_done)
 }
 

@@ -16,6 +16,7 @@ let
     specialArgs = {
       modulesPath = toString ../modules;
       inherit (config._module.args) pkgs;
+      utils.escapeSystemdExecArgs = arguments: toString (map builtins.toJSON arguments);
     }
     // specialArgs;
   };

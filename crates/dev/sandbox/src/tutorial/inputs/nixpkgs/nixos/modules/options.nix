@@ -174,6 +174,7 @@ in
       restartTriggers = list types.anything;
       script = withDefault types.lines "";
       serviceConfig = set types.anything;
+      startLimitIntervalSec = maybe types.int;
       unitConfig = set types.anything;
       wantedBy = list types.str;
       wants = list types.str;
@@ -184,6 +185,7 @@ in
     boot.initrd.availableKernelModules = list types.str;
     boot.initrd.kernelModules = list types.str;
     boot.kernelModules = list types.str;
+    boot.kernelParams = list types.str;
     boot.extraModulePackages = list types.package;
 
     # system/boot/loader/efi.nix

@@ -1,0 +1,299 @@
+//! The node to which a server moves: its unit, and the start of the server there.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, bail, ensure};
+use kube::api::ListParams;
+use kube::{Client, ResourceExt};
+use nico_api::kubernetes_cluster::Phase;
+use nico_api::node_change::NodeChange;
+use nico_api::{KubernetesCluster, Machine, NixosConfiguration};
+use nico_enrolment::init::server_module;
+use nico_server::copies;
+use nico_server::moving::{ARRIVAL_FILE, Move, Stage};
+use nico_server::transfer::{self, Host};
+use nico_ssh::Session;
+use nico_terminal::text::printable;
+use tokio::time::{Instant, sleep};
+
+use super::{Arguments, Credentials, POLL_INTERVAL, read_state, remark_once};
+use crate::connection::Management;
+use crate::output::Screen;
+use crate::server::names;
+
+/// The data directory of the NixOS module.
+pub(super) const DATA: &str = "/var/lib/nico/server";
+const UNIT: &str = "nico-server.service";
+
+const START_TIMEOUT: Duration = Duration::from_mins(2);
+/// Each look at a node that does not have the unit yet is a login.
+const DEPLOYMENT_POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+/// A node whose system has the server's unit.
+pub(super) struct Node {
+    pub(super) name: String,
+    machine: Machine,
+    pub(super) cluster: KubernetesCluster,
+    /// The URL that the server will have.
+    pub(super) url: String,
+}
+
+impl Node {
+    /// Gives the machine the server's unit, unless it has it.
+    pub(super) async fn prepare(
+        arguments: &Arguments,
+        source: &Management,
+        name: &str,
+    ) -> anyhow::Result<Self> {
+        let machine: Machine = source.get(name).await?;
+        let is_member = |cluster: &KubernetesCluster| {
+            let mut selected = (cluster.status.iter()).flat_map(|it| {
+                it.selected_control_plane_machines
+                    .iter()
+                    .chain(&it.selected_data_plane_machines)
+            });
+            cluster.metadata.deletion_timestamp.is_none() && selected.any(|it| it == name)
+        };
+        let cluster = copies::cluster_of(&source.client, &machine)
+            .await?
+            .filter(is_member);
+        let cluster = cluster.with_context(|| {
+            format!("cannot move the server to {name}: it is not a node that stays in a cluster")
+        })?;
+        super::ensure_remote_repositories(&source.client).await?;
+        let mut commit = None;
+        if port(source, name).await?.is_none() {
+            super::cancel(&source.client).await?;
+            commit = Some(deploy(arguments, name).await?);
+        }
+        let port = await_unit(source, &cluster.name_any(), name, commit).await?;
+        Ok(Self {
+            name: name.to_owned(),
+            url: names::url(machine.address().unwrap_or_default(), port),
+            machine,
+            cluster,
+        })
+    }
+
+    pub(super) async fn session(&self, source: &Management) -> anyhow::Result<Session> {
+        Ok(source.fleet().await?.session(&self.name).await?)
+    }
+
+    /// Fails if an unrelated server runs on the node. One that accepts the user's kubeconfig is an earlier copy of the same.
+    pub(super) async fn ensure_vacant(
+        &self,
+        session: &Session,
+        target: &Client,
+    ) -> anyhow::Result<()> {
+        let runs = format!("[ -e {DATA}/{ARRIVAL_FILE} ] || systemctl is-active {UNIT} || true");
+        // An interrupted run may have started the server a moment ago.
+        let deadline = Instant::now() + super::RESPONSE_TIMEOUT * 2;
+        while transfer::run(session, &runs).await?.lines().last() == Some("active") {
+            if read_state(target).await.is_ok() {
+                break;
+            }
+            ensure!(
+                Instant::now() < deadline,
+                "another NICO server runs on {}; stop {UNIT} there first",
+                self.name
+            );
+            sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    /// Starts the server with the data of the old one, and waits until it responds to this host.
+    pub(super) async fn start(
+        &self,
+        session: &Session,
+        data: &[u8],
+        target: &Client,
+        attempt: &Move,
+    ) -> anyhow::Result<()> {
+        transfer::run(session, &format!("systemctl stop {UNIT}")).await?;
+        let file = Path::new(DATA).join(ARRIVAL_FILE);
+        Host::Remote(session)
+            .write(&file, data.len() as u64, data)
+            .await?;
+        transfer::run(session, &format!("systemctl start {UNIT}")).await?;
+        let (deadline, name) = (Instant::now() + START_TIMEOUT, &self.name);
+        let exit_log = format!(
+            "systemctl is-active --quiet {UNIT} || {{ echo exited:; journalctl --sync; journalctl --unit {UNIT} --lines 8 --output cat; }}"
+        );
+        loop {
+            let state = read_state(target).await;
+            if state
+                .as_ref()
+                .is_ok_and(|it| it.stage() == Some(Stage::Arriving(attempt.clone())))
+            {
+                return Ok(());
+            }
+            if let Some((_, log)) = transfer::run(session, &exit_log)
+                .await?
+                .split_once("exited:")
+            {
+                let log = Vec::from_iter(log.lines().map(printable)).join("\n  ");
+                bail!("the server does not start on {name}:{log}");
+            }
+            if Instant::now() > deadline {
+                state.with_context(|| {
+                    format!(
+                        "cannot reach the new server at {}; check the firewall of {name}",
+                        self.url
+                    )
+                })?;
+                bail!(
+                    "the server at {} does not have the data of this move",
+                    self.url
+                );
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Says where the server and its backups are now.
+    pub(super) fn conclusion(&self, machines: &[Machine], credentials: &Credentials) -> String {
+        let holders = copies::holders(&self.machine, machines);
+        let has_bucket = self
+            .cluster
+            .spec
+            .backup
+            .iter()
+            .any(|it| it.storage.s3.is_some());
+        let copies = match holders.first().and_then(|it| it.address()) {
+            Some(address) => format!(
+                "Its backups are copied to {}. If {} is lost, run `nico server --recover-from {address}` here.",
+                Vec::from_iter(holders.iter().map(|it| it.name_any())).join(", "),
+                self.name
+            ),
+            None if has_bucket => "Its backups are copied to the cluster's bucket.".to_owned(),
+            None => "No other node can keep its backups: add `backup.s3` to the cluster's spec."
+                .to_owned(),
+        };
+        format!(
+            "The server runs on {}, at {}/ui/, and the old one has exited.\n{copies}\nKeep a copy of their key: {}",
+            self.name,
+            self.url,
+            credentials.recovery_key().display()
+        )
+    }
+}
+
+/// Removes a new server that was never resumed.
+pub(super) async fn abandon(session: &Session) -> std::io::Result<()> {
+    let script = format!("systemctl stop {UNIT}; cd {DATA}; rm {ARRIVAL_FILE} || rm -rf objects");
+    transfer::run(session, &script).await.map(drop)
+}
+
+/// Commits the module, and returns that commit.
+async fn deploy(arguments: &Arguments, name: &str) -> anyhow::Result<String> {
+    let commit = server_module::enable(&arguments.flake, name, &arguments.nico).await?;
+    Screen::remark(&format!("Commit {commit:.7} lets {name} run the server."));
+    match arguments.push {
+        true => server_module::push(&arguments.flake).await?,
+        false => Screen::remark(&format!(
+            "Push it with `git -C {} push`. This command waits for that.",
+            arguments.flake.display()
+        )),
+    }
+    Ok(commit)
+}
+
+/// Waits until the node has the unit and has passed its health check. Returns the server's port.
+async fn await_unit(
+    source: &Management,
+    cluster: &str,
+    name: &str,
+    commit: Option<String>,
+) -> anyhow::Result<u16> {
+    let mut shown = String::new();
+    loop {
+        let configurations = source
+            .api::<NixosConfiguration>()
+            .list(&ListParams::default())
+            .await?;
+        let mut of_node = configurations
+            .iter()
+            .filter(|it| it.spec.machine_ref.name == name);
+        let is_changing =
+            of_node.any(|it| NodeChange::without_previous(it).changing_since.is_some());
+        // A paused server ends no change. The node may also be rebooting.
+        let is_paused = read_state(&source.client).await?.stage().is_some();
+        if (is_paused || !is_changing)
+            && let Ok(Some(port)) = port(source, name).await
+        {
+            return Ok(port);
+        }
+        let cluster = source.cluster(cluster).await?;
+        let status = cluster.status.clone().unwrap_or_default();
+        let is_ours = (status.rollout.iter())
+            .any(|it| commit.iter().all(|commit| it.target_commit == *commit));
+        ensure!(
+            !is_ours || status.phase != Some(Phase::Failed),
+            "the rollout has failed, so the server stays where it is; see {}",
+            cluster.command("status")
+        );
+        remark_once(
+            &mut shown,
+            format!(
+                "Waiting for the update of {name}; follow it with {}.",
+                cluster.command("status")
+            ),
+        );
+        sleep(DEPLOYMENT_POLL_INTERVAL).await;
+    }
+}
+
+/// The port of the server's unit; `None` if the node has no such unit.
+async fn port(source: &Management, name: &str) -> anyhow::Result<Option<u16>> {
+    let session = source.fleet().await?.session(name).await?;
+    let unit = transfer::run(
+        &session,
+        &format!("systemctl show --property ExecStart --property Environment {UNIT}"),
+    )
+    .await?;
+    session.close().await;
+    ensure!(
+        !unit.contains("--data") && !unit.contains("NICO_DATA="),
+        "cannot move the server to {name}: {UNIT} there does not use the data directory {DATA}"
+    );
+    Ok(port_in(&unit))
+}
+
+fn port_in(unit: &str) -> Option<u16> {
+    let (_, arguments) = unit.split_once("argv[]=")?;
+    let mut words = arguments
+        .split([' ', '='])
+        .skip_while(|it| *it != "--listen");
+    let port = words
+        .nth(1)
+        .and_then(|it| it.rsplit(':').next()?.parse().ok());
+    Some(port.unwrap_or(names::DEFAULT_PORT))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_port_is_that_of_the_units_command() {
+        for (unit, expected) in [
+            ("Environment=", None),
+            (
+                "ExecStart={ path=/nico ; argv[]=/nico server --listen=0.0.0.0:6483 ; pid=0 }",
+                Some(6483),
+            ),
+            (
+                "ExecStart={ path=/nico ; argv[]=/nico server --listen [::]:7000 ; pid=0 }",
+                Some(7000),
+            ),
+            (
+                "ExecStart={ path=/nico ; argv[]=/nico server ; pid=0 }",
+                Some(6443),
+            ),
+        ] {
+            assert_eq!(port_in(unit), expected, "{unit}");
+        }
+    }
+}
