@@ -365,6 +365,19 @@ spec:
                   field is not set.
                 nullable: true
                 type: boolean
+              exemptFromSupportCheck:
+                description: >-
+                  Software whose end of life is not reported, neither by the condition
+                  `Supported` nor by a metric.
+                items:
+                  description: Software whose support ends.
+                  enum:
+                  - NixOS
+                  - Kubernetes
+                  - Nixpkgs
+                  type: string
+                maxItems: 3
+                type: array
               failureDomainLabel:
                 description: |-
                   The label of Machines that names their failure domain, such as a rack. New control plane machines are spread over
@@ -505,6 +518,27 @@ spec:
               paused:
                 description: Pauses the rollout. Updates in progress are completed.
                 type: boolean
+              promotion:
+                description: >-
+                  If set, the cluster gets a commit only after another cluster has run it.
+                  Manifests still apply at once.
+                nullable: true
+                properties:
+                  from:
+                    description: Name of a cluster in the same namespace, with the same `gitRepo` and `ref`.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  soakTime:
+                    default: 86400s
+                    description: >-
+                      Time for which that cluster has to run a commit's systems, with every node
+                      healthy and no reboot pending.
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
+                    type: string
+                required:
+                - from
+                type: object
               rebootAfterLockout:
                 description: |-
                   Whether a host reboots once if NICO cannot log in after its rollback, and its network still differs from before the
@@ -563,8 +597,8 @@ spec:
                 properties:
                   allowVersion:
                     description: |-
-                      A Kubernetes version, such as `1.31.4`, that is rolled out although it is a downgrade or skips a
-                      minor version.
+                      A Kubernetes version, such as `1.31.4`, that is rolled out although it is a downgrade, skips a
+                      minor version, or removes an API that is in use.
                     nullable: true
                     type: string
                   before:
@@ -589,6 +623,11 @@ spec:
                     minimum: 0.0
                     nullable: true
                     type: integer
+                  checkRemovedApis:
+                    description: >-
+                      Whether an upgrade of Kubernetes waits while the cluster uses an API that the
+                      new version removes.
+                    type: boolean
                   drain:
                     default:
                       enabled: true
@@ -1283,7 +1322,7 @@ spec:
                 description: |-
                   Conditions `Ready`, `MachinesSelected`, `SourceResolved`, `ControlPlaneReady`,
                   `DataPlaneReady`, `KubeconfigAvailable`, `NodesHealthy`, `EtcdHealthy`, `RollingOut`,
-                  `Paused`, `CertificatesValid` once a certificate is known, and `BackedUp` if the spec has `backup`.
+                  `Paused`, `CertificatesValid` once a certificate is known, `Supported` once a version is, and `BackedUp` if the spec has `backup`.
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API
@@ -1649,6 +1688,13 @@ spec:
                 - request
                 - since
                 type: object
+              healthySince:
+                description: >-
+                  Time since which every node has run the desired systems and been healthy,
+                  without a pending reboot.
+                format: date-time
+                nullable: true
+                type: string
               history:
                 description: >-
                   The last 20 deployments, newest first. The first is that of the desired commit.
@@ -1891,6 +1937,70 @@ spec:
                       - since
                       type: object
                     type: array
+                type: object
+              promotion:
+                description: The progress of `spec.promotion`.
+                nullable: true
+                properties:
+                  commit:
+                    description: >-
+                      The commit that takes the place of the head of `ref`. Absent until a new
+                      cluster has one.
+                    nullable: true
+                    type: string
+                  droppedCommit:
+                    description: The last `pendingCommit` that was not promoted.
+                    nullable: true
+                    type: string
+                  dueAt:
+                    description: Time at which `pendingCommit` is promoted, if the other cluster stays healthy.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  introducedBy:
+                    description: The commit that introduced the systems of `commit` on the other cluster.
+                    nullable: true
+                    type: string
+                  lastRequest:
+                    description: The value of the annotation `nico.homystack.com/promote` that was handled last.
+                    nullable: true
+                    type: string
+                  latestCommit:
+                    description: The head of `ref`.
+                    nullable: true
+                    type: string
+                  message:
+                    default: ""
+                    description: Human-readable explanation of `state`.
+                    type: string
+                  notBefore:
+                    description: >-
+                      Deployments that the other cluster began before this time are older than
+                      `commit`.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  pendingCommit:
+                    description: >-
+                      The commit that introduced the other cluster's current systems, unless it is
+                      promoted.
+                    nullable: true
+                    type: string
+                  state:
+                    default: Current
+                    description: Whether the cluster is behind the other one, and why.
+                    enum:
+                    - Current
+                    - Waiting
+                    - Overdue
+                    - Withdrawn
+                    - Unusable
+                    type: string
+                  waitingSince:
+                    description: Time since which a commit has been pending, and none was promoted.
+                    format: date-time
+                    nullable: true
+                    type: string
                 type: object
               refusedNodeEdits:
                 additionalProperties:
@@ -2171,6 +2281,14 @@ spec:
                 items:
                   type: string
                 type: array
+              soakedSeconds:
+                additionalProperties:
+                  format: int64
+                  type: integer
+                description: >-
+                  The longest `soakTime` of another cluster that each deployment has outlasted,
+                  by the commit that introduced it.
+                type: object
               source:
                 description: The commits that have the current systems.
                 nullable: true
@@ -2228,6 +2346,31 @@ spec:
                     nullable: true
                     type: string
                 type: object
+              support:
+                description: The end of support for the oldest NixOS, Kubernetes and nixpkgs of the nodes.
+                items:
+                  description: The oldest version of some software in a cluster.
+                  properties:
+                    endsAt:
+                      description: Time at which its support ends.
+                      format: date-time
+                      type: string
+                    software:
+                      description: The software.
+                      enum:
+                      - NixOS
+                      - Kubernetes
+                      - Nixpkgs
+                      type: string
+                    version:
+                      description: The version, or for nixpkgs the date of its commit.
+                      type: string
+                  required:
+                  - endsAt
+                  - software
+                  - version
+                  type: object
+                type: array
               unhealthyNodes:
                 description: Machines whose Node is missing or not Ready.
                 items:

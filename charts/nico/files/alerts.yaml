@@ -74,6 +74,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "A certificate of {{ $labels.namespace }}/{{ $labels.cluster }} expires within 14 days. See `nico status`."
+      - alert: NicoSupportEnding
+        expr: max by (namespace, cluster, software) (nico_support_end_timestamp_seconds) - time() < 30 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.software }} of {{ $labels.namespace }}/{{ $labels.cluster }} needs an update. See `nico status`."
       - alert: NicoKubeconfigExpiring
         expr: max by (namespace, cluster) (nico_kubeconfig_expiry_timestamp_seconds) - time() < 14 * 86400
         for: 1h

@@ -33,7 +33,8 @@ pub(crate) use login::TOKEN_VARIABLE;
 pub(crate) use sync::sync_of;
 
 /// The options that create or extend a repository.
-const CREATION_OPTIONS: [&str; 16] = [
+const CREATION_OPTIONS: [&str; 17] = [
+    "promote_from",
     "nixpkgs",
     "disko",
     "repository",
@@ -87,6 +88,9 @@ pub(crate) struct Arguments {
     /// Name of the cluster. Defaults to the cluster in the manifests, or else to `home`.
     #[arg(long, value_name = "NAME", value_parser = cluster_name)]
     cluster: Option<String>,
+    /// Let a new cluster get each commit only after this cluster in the manifests has run it for a day.
+    #[arg(long, value_name = "CLUSTER", requires = "cluster", value_parser = cluster_name)]
+    promote_from: Option<String>,
     /// Kubernetes distribution of a new repository. Defaults to k3s. An existing repository keeps its distribution.
     #[arg(long, value_name = "NAME", value_parser = distribution_name())]
     distribution: Option<Distribution>,
@@ -191,6 +195,7 @@ async fn create(arguments: Arguments) -> anyhow::Result<()> {
     let is_interactive = io::stdin().is_terminal() && io::stdout().is_terminal();
     let options = Options {
         cluster: arguments.cluster,
+        promote_from: arguments.promote_from,
         login: arguments.login.read(arguments.repository.as_ref())?,
         repository: arguments.repository,
         add: arguments.add,

@@ -4,6 +4,7 @@ mod accept;
 mod invite;
 mod lifecycle;
 mod list;
+mod packages;
 mod power;
 mod remote;
 
@@ -51,6 +52,7 @@ enum Command {
     Remove(lifecycle::Remove),
     Rename(Rename),
     Power(power::Power),
+    Packages(packages::Arguments),
     /// Identify a machine by blinking its disk activity light.
     ///
     /// Reads from the machine's disks for ten seconds.
@@ -101,6 +103,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         None => return list::run(&arguments.list).await,
         Some(Command::Add(arguments)) => return add(&arguments).await,
         Some(Command::List(arguments)) => return list::run(&arguments).await,
+        Some(Command::Packages(arguments)) => return packages::run(arguments).await,
         Some(Command::Invite(arguments)) => invite::run(&arguments).await?,
         Some(Command::Accept(arguments)) => accept::run(&arguments).await?,
         Some(Command::Maintenance(arguments)) => lifecycle::maintenance(&arguments).await?,

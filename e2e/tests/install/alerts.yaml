@@ -38,6 +38,7 @@ tests:
       - {series: 'nico_certificate_expiry_timestamp_seconds', values: 604800x120}
       - {series: 'nico_kubeconfig_expiry_timestamp_seconds', values: 604800x120}
       - {series: 'nico_etcd_backup_failing', values: 1x120}
+      - {series: 'nico_support_end_timestamp_seconds', values: 2500000x120}
       - {series: 'nico_etcd_size_bytes', values: 80x120}
       - {series: 'nico_etcd_quota_bytes', values: 100x120}
     promql_expr_test:
@@ -51,6 +52,7 @@ tests:
           - {labels: '{alertname="NicoRolloutStalled"}', value: 1}
           - {labels: '{alertname="NicoMachinesUnreachable"}', value: 1}
           - {labels: '{alertname="NicoCertificateExpiring"}', value: 1}
+          - {labels: '{alertname="NicoSupportEnding"}', value: 1}
           - {labels: '{alertname="NicoKubeconfigExpiring"}', value: 1}
           - {labels: '{alertname="NicoBackupFailing"}', value: 1}
           - {labels: '{alertname="NicoEtcdNearlyFull"}', value: 1}

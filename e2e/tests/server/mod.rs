@@ -16,6 +16,7 @@ mod git_sync;
 mod laptop;
 mod manual;
 mod netboot;
+mod patching;
 mod previous_release;
 mod process;
 mod protection;

@@ -17,6 +17,7 @@ use nico_testbed::manual::{self, Code};
 use crate::server::browser::{self, Browser, ENTER};
 use crate::server::first_cluster::{poll_every_second, rolled_out, shell};
 use crate::server::laptop::Laptop;
+use crate::server::patching;
 use crate::server::virtual_ip::PROMPT;
 
 const PAGE: &str = "docs/getting-started/first-cluster.md";
@@ -227,6 +228,8 @@ async fn six_commands_create_a_cluster_and_pushes_change_and_extend_it() -> Resu
     assert_secrets_are_confined(sandbox, &client, "home", "nico-machines", 7).await?;
 
     use_the_web_ui(&browser, &clusters).await?;
+    patching::preview_branches(&laptop, &browser).await?;
+    patching::list_packages(&laptop)?;
     let others = manual::marked("on a cluster");
     let others = Vec::from_iter(others.iter().flat_map(Code::typed)).join("\n");
     shell(

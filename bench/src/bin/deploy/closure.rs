@@ -36,16 +36,7 @@ pub async fn measure(lab: &Lab, arguments: &Arguments) -> Result<Table> {
             Some(format!("'{}' apply --config \"$FLAKE\"", it.display())),
         )
     }));
-    let hosts = lab
-        .hosts
-        .iter()
-        .map(|(name, it)| format!("Host {name}\nHostName {}\nPort {}\n", it.ip(), it.port()));
-    let common = "User root\nIdentityFile ssh_key\nUserKnownHostsFile ssh_hosts\nStrictHostKeyChecking accept-new\n";
-    std::fs::write(
-        sandbox.directory().join("ssh_config"),
-        common.to_owned() + &String::from_iter(hosts),
-    )?;
-    std::fs::write(sandbox.directory().join("ssh_key"), sandbox.private_key()?)?;
+    write_ssh_config(lab)?;
     sandbox
         .repository()
         .write("flake.nix", include_str!("flake.nix"))?;
@@ -131,8 +122,30 @@ async fn deploy(lab: &Lab, script: Option<&str>, release: &str, motd: &str) -> R
     Ok(figures)
 }
 
+/// Lets `ssh -F ssh_config` in [`shell`] reach the hosts by their names.
+pub fn write_ssh_config(lab: &Lab) -> Result<()> {
+    let sandbox = lab.stack.sandbox();
+    let hosts = lab
+        .hosts
+        .iter()
+        .map(|(name, it)| format!("Host {name}\nHostName {}\nPort {}\n", it.ip(), it.port()));
+    let common = "User root\nIdentityFile ssh_key\nUserKnownHostsFile ssh_hosts\nStrictHostKeyChecking accept-new\n";
+    std::fs::write(
+        sandbox.directory().join("ssh_config"),
+        common.to_owned() + &String::from_iter(hosts),
+    )?;
+    std::fs::write(sandbox.directory().join("ssh_key"), sandbox.private_key()?)?;
+    Ok(())
+}
+
+/// Gives every host the closure.
+pub async fn deploy_first(lab: &Lab) -> Result<()> {
+    (lab.stack.sandbox().repository()).write("flake.nix", include_str!("flake.nix"))?;
+    deploy(lab, None, "first", "first").await.map(drop)
+}
+
 /// Runs a script with the operator's network and Nix store.
-async fn shell(lab: &Lab, script: &str) -> Result<()> {
+pub async fn shell(lab: &Lab, script: &str) -> Result<()> {
     let sandbox = lab.stack.sandbox();
     let settings = r#"cd "$0"; export NIX_SSHOPTS='-F ssh_config' SSH_CONFIG_FILE=ssh_config NIX_CONFIG="$NIX_CONFIG
         experimental-features = nix-command flakes""#;

@@ -2,6 +2,7 @@
 
 mod closure;
 mod idle;
+mod inventory;
 mod lab;
 mod link;
 mod rollout;
@@ -29,6 +30,9 @@ struct Arguments {
     /// Replace the whole closure in each run, instead of one line.
     #[arg(long)]
     new_closure: bool,
+    /// Measure `nico machines packages` instead.
+    #[arg(long, conflicts_with_all = ["cluster", "new_closure"])]
+    inventory: bool,
     /// Measure the rollouts of a README and a motd in a cluster instead.
     #[arg(long, conflicts_with_all = ["slow_link", "new_closure"])]
     cluster: bool,
@@ -66,6 +70,7 @@ fn main() -> Result<()> {
                 idle::measure(&lab.await?, seconds).await?
             }
             true => rollout::measure(&lab.await?, &arguments).await?,
+            false if arguments.inventory => inventory::measure(&lab.await?, &arguments).await?,
             false => closure::measure(&lab.await?, &arguments).await?,
         };
         println!("{table}");

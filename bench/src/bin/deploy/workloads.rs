@@ -57,6 +57,8 @@ pub async fn measure(arguments: &Arguments, pods: u32) -> Result<Table> {
 
 async fn run(arguments: &Arguments, pods: u32, operator: Option<&Path>) -> Result<Figures> {
     let lab = Lab::start(arguments, operator).await?;
+    let repository = lab.stack.sandbox().repository();
+    repository.write("README", "")?;
     roll_out(&lab).await?;
     let client = workload_client(&lab).await?;
     populate(&client, pods).await?;
@@ -68,7 +70,6 @@ async fn run(arguments: &Arguments, pods: u32, operator: Option<&Path>) -> Resul
         &lab,
         &format!("--append INPUT ! --source {management} --protocol tcp --sport 6443"),
     )?;
-    let repository = lab.stack.sandbox().repository();
     let mut settings = lab.kubeadm.as_ref().context("no kubeadm")?.settings();
     let mut runs = vec![];
     for run in 0..arguments.runs {

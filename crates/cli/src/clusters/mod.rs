@@ -7,6 +7,7 @@ pub(crate) mod history;
 pub(crate) mod notify;
 pub(crate) mod override_windows;
 pub(crate) mod pause;
+mod promote;
 pub(crate) mod reconcile;
 pub(crate) mod release;
 pub(crate) mod restart;

@@ -1,4 +1,4 @@
-//! `nico override`: lets changes begin outside the maintenance windows.
+//! `nico override`: lets changes begin outside the maintenance windows, or without their soak on another cluster.
 
 use std::time::Duration;
 
@@ -31,6 +31,10 @@ pub(crate) struct Arguments {
     /// Also skip the gates and the soak time, for example for a fix that opens a closed gate.
     #[arg(long)]
     gates: bool,
+    /// For a cluster with `spec.promotion`, skip the soak on the other cluster instead. COMMIT is one from the history of that
+    /// cluster, and defaults to the latest of the branch.
+    #[arg(long, value_name = "COMMIT", num_args = 0..=1, default_missing_value = "", conflicts_with_all = ["gates", "duration", "cancel"])]
+    promote: Option<String>,
     /// End the override.
     #[arg(long, conflicts_with_all = ["gates", "duration"])]
     cancel: bool,
@@ -47,6 +51,9 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let management = arguments.connection.open_for_changes().await?;
     let (api, screen) = (management.api::<KubernetesCluster>(), Screen::new());
     let (cluster, now) = (management.cluster(name).await?, Timestamp::now());
+    if let Some(commit) = &arguments.promote {
+        return super::promote::run(&management, &cluster, commit).await;
+    }
     if arguments.cancel {
         if cluster.active_override(now).is_none() {
             return Ok(screen.say(&format!("{name} has no override"))?);

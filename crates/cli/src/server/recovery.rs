@@ -7,9 +7,8 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, ensure};
 use clap::Args;
-use kube::Config;
-use kube::config::{KubeConfigOptions, Kubeconfig};
 use nico_enrolment::Destination;
+use nico_runtime::kubeconfig::CheckedKubeconfig;
 use nico_server::moving::RECOVERY_KEY_FILE;
 use nico_server::{AgeKeys, Backup, DataDirectory, copies, restore};
 
@@ -76,11 +75,9 @@ pub(super) async fn run(
 }
 
 async fn responds(kubeconfig: &Path) -> anyhow::Result<bool> {
-    let config = Config::from_custom_kubeconfig(
-        Kubeconfig::read_from(kubeconfig)?,
-        &KubeConfigOptions::default(),
-    )
-    .await?;
+    let config = CheckedKubeconfig::parse(&fs::read_to_string(kubeconfig)?)?
+        .config()
+        .await?;
     let client = connection::client(config)?;
     Ok(
         tokio::time::timeout(RESPONSE_TIMEOUT, client.apiserver_version())

@@ -46,6 +46,13 @@ pub(super) struct Arguments {
     /// Stop requiring signed commits.
     #[arg(long, conflicts_with = "signing_key")]
     allow_unsigned: bool,
+    /// Preview the branches that match this pattern, such as `renovate/*`, and report each result as a commit status. Can be
+    /// repeated. Replaces the previous patterns.
+    #[arg(long, value_name = "PATTERN")]
+    preview_branch: Vec<String>,
+    /// Stop previewing branches.
+    #[arg(long, conflicts_with = "preview_branch")]
+    no_previews: bool,
     #[command(flatten)]
     target: Target,
 }
@@ -83,10 +90,14 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
     if arguments.allow_unsigned || !public_keys.is_empty() {
         spec.verify = (!public_keys.is_empty()).then_some(Verification { public_keys });
     }
+    if arguments.no_previews || !arguments.preview_branch.is_empty() {
+        spec.preview_branches = arguments.preview_branch;
+    }
     if exists {
         // One write, so that no commit of a new source is checked against the old keys.
         let mut patch = json!({"spec": spec});
         patch["spec"]["verify"] = json!(spec.verify);
+        patch["spec"]["previewBranches"] = json!(spec.preview_branches);
         api(&management)
             .patch(name, &PatchParams::default(), &Patch::Merge(patch))
             .await?;

@@ -95,6 +95,14 @@ pub struct GitSyncSpec {
     /// Requires commits to be signed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verify: Option<Verification>,
+    /// Branches that the server previews, such as `renovate/*`. It reports each result as a commit status, and deploys nothing.
+    /// Whoever can push such a branch has the server evaluate a flake, unless `verify` prevents that.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(max = 16),
+        inner(length(min = 1, max = 255), regex(pattern = r"^[^\s~^:?\[\\]+$"))
+    )]
+    pub preview_branches: Vec<String>,
 }
 
 /// Decryption of manifests that are encrypted with SOPS.
@@ -174,10 +182,30 @@ pub struct GitSyncStatus {
     /// each as `Kind/name`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unverified: Vec<String>,
+    /// The previews of the branches in `spec.previewBranches`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub previews: Vec<BranchPreview>,
     /// The condition `Ready`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "crate::schema::conditions")]
     pub conditions: Vec<Condition>,
+}
+
+/// The preview of a branch for one cluster.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct BranchPreview {
+    /// Name of the branch.
+    pub branch: String,
+    /// The head of the branch.
+    pub commit: String,
+    /// Name of the cluster.
+    pub cluster: String,
+    /// Whether the commit can be rolled out. Absent until the preview has finished.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub passed: Option<bool>,
+    /// The changes, or the cause of the failure, in one line.
+    pub message: String,
 }
 
 /// A commit that passed all checks.
@@ -219,6 +247,7 @@ impl GitSyncSpec {
             decryption: None,
             webhook: None,
             verify: None,
+            preview_branches: vec![],
         }
     }
 }

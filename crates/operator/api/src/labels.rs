@@ -257,6 +257,11 @@ pub const SERVER_MOVE: &str = "nico.homystack.com/server-move";
 #[doc(hidden)]
 pub const OUTSIDE_LOGIN: &str = "nico.homystack.com/outside-login";
 
+/// Annotation on a KubernetesCluster with `spec.promotion`: a commit that it gets without a soak, and the time of that request,
+/// separated by a space. Each value takes effect once. `nico override --promote` sets it.
+#[doc(hidden)]
+pub const PROMOTE: &str = "nico.homystack.com/promote";
+
 /// Former name of [`PAUSED_AFTER_RESTORE`].
 pub const HELD: &str = PAUSED_AFTER_RESTORE;
 

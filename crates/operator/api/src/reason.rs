@@ -218,6 +218,11 @@ reasons! {
         BackupOverdue = "No backup of etcd has succeeded for twice `backup.interval`.",
         RemovalNotApproved = "A change would remove a node with local volumes, or most machines of a role, and waits for `nico approve`.",
         TaintNotApproved = "`NoExecute` taints would empty most Nodes of a protected cluster, and wait for `nico approve`.",
+        NotPromoted = "The cluster follows another one, which has not passed a commit for it.",
+        SupportCurrent = "The cluster's software gets security fixes for at least 30 more days.",
+        NixosEndOfLife = "The NixOS release of a node has reached its end of life, or does so within 30 days.",
+        KubernetesEndOfLife = "The Kubernetes version of a node has reached its end of life, or does so within 30 days.",
+        NixpkgsOutdated = "The nixpkgs of a node is more than 60 days old.",
         SettingNotApproved = "The commit changes a setting that cannot be changed node by node, and waits for `nico approve`.",
         ManagedByAnotherServer = "Another NICO server or operator has taken a host over, so this one does not change the cluster.",
         Restoring = "An EtcdRestore is rebuilding the control plane.",
@@ -257,6 +262,7 @@ reasons! {
         SettingNotApproved = "The commit changes a critical setting, and waits for `nico approve`.",
         RemovalNotApproved = "The cluster has `deletionProtection`, and the removal waits for `nico approve`.",
         OwnHost = "NICO runs on the machine, so its removal waits for `nico server move`.",
+        RemovedApiInUse = "The new version of Kubernetes removes an API that the cluster uses.",
         OutsideWindow = "None of the windows in `rollout.schedule` is open.",
         GateCheck = "One of `rollout.gates` is being checked, or `rollout.soakTime` has not passed yet.",
         GateClosed = "One of `rollout.gates` is closed.",
@@ -301,6 +307,7 @@ impl BlockerReason {
             | Self::BackupFirst
             | Self::RemovalNotApproved
             | Self::OwnHost
+            | Self::RemovedApiInUse
             | Self::SettingNotApproved
             | Self::TaintNotApproved
             | Self::OutsideWindow

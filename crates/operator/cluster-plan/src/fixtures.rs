@@ -148,6 +148,8 @@ impl World {
                 machines: numbered.collect(),
                 unreadable_machines: BTreeMap::new(),
                 is_deleted_indirectly: false,
+                promotion: None,
+                soak_seconds: vec![],
                 surveys: BTreeMap::new(),
                 other_clusters: vec![],
                 deleted_clusters: std::collections::BTreeSet::new(),

@@ -66,6 +66,12 @@ pub struct Observed {
     pub configured_by_others: BTreeMap<MachineName, String>,
     /// The result of resolving `spec.gitRepo` and `spec.ref`.
     pub source: Source,
+    /// The decision by which `source` has a promoted commit.
+    #[doc(hidden)]
+    pub promotion: Option<Box<nico_api::kubernetes_cluster::PromotionStatus>>,
+    /// The soak times of the clusters that follow this one.
+    #[doc(hidden)]
+    pub soak_seconds: Vec<i64>,
     /// The evaluation of the [configurations of a pending adoption](crate::plan::queries::configurations_to_evaluate).
     pub evaluation: FlakeEvaluation,
     /// The [comparison](crate::plan::queries::commits_to_compare) of a new commit with the last one.

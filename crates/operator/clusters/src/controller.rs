@@ -15,7 +15,7 @@ use kube::runtime::controller::{Action, Config as ControllerConfig};
 use kube::runtime::reflector::{ObjectRef, store};
 use kube::runtime::watcher::Config;
 use kube::runtime::{WatchStreamExt, reflector, watcher};
-use nico_api::{EtcdBackup, EtcdRestore, MachineOperation, labels};
+use nico_api::{EtcdBackup, EtcdRestore, KubernetesCluster, MachineOperation, labels};
 use nico_runtime::causes::chain;
 use nico_runtime::clock;
 use nico_runtime::context::Context;
@@ -178,6 +178,7 @@ async fn control(
         },
     });
     let known_clusters = clusters.clone();
+    let followers = clusters.clone();
     let clusters_with_operations = clusters.clone();
     let stopped_before_sync = before_sync(context.shutdown.clone(), clusters.clone());
     let concurrency = ControllerConfig::default().concurrency(settings.concurrency.max(1));
@@ -198,6 +199,9 @@ async fn control(
         })
         .watches_stream(restore_changes, |restore| {
             triggers::cluster_named(restore, |it| &it.spec.cluster_ref)
+        })
+        .watches_stream(changes_of::<KubernetesCluster>(&context), move |cluster| {
+            triggers::followers(&followers, &cluster)
         })
         .reconcile_all_on(clock::advances())
         .graceful_shutdown_on(context.shutdown.clone().cancelled_owned())

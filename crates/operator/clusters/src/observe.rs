@@ -185,6 +185,8 @@ impl Observer {
 
         let mut observed = Observed {
             is_deleted_indirectly,
+            promotion: None,
+            soak_seconds: vec![],
             surveys: BTreeMap::new(),
             orphans,
             misowned_secrets,
@@ -241,6 +243,7 @@ impl Observer {
             }
         } else if !is_deleted {
             observed.source = self.sources.resolve(&observed.cluster).await;
+            self.add_promotion(&mut observed, now).await?;
             observed.evaluation = self.evaluations.poll(&observed);
             if let Some(hosts) = &self.hosts {
                 inspections::survey(&mut observed, hosts.as_ref()).await;
@@ -284,8 +287,26 @@ impl Observer {
                 .poll(&observed, now)
                 .await
                 .unwrap_or_default();
+            Box::pin(self.check_upgrade(&mut observed, kubeconfig.as_ref(), now)).await;
         }
         Ok(Some(observed))
+    }
+
+    async fn check_upgrade(
+        &self,
+        observed: &mut Observed,
+        kubeconfig: Option<&Secret>,
+        now: Timestamp,
+    ) {
+        if let Workload::Reachable(_) = observed.workload
+            && let Some(minor) = queries::version_to_check(observed, self.hosts.is_none(), now)
+            && let Some(text) = kubeconfig.and_then(|it| text(it, "kubeconfig"))
+        {
+            let uses = self.workloads.removed_apis(observed, &text, minor).await;
+            if let Workload::Reachable(view) = &mut observed.workload {
+                view.removed_apis = uses;
+            }
+        }
     }
 
     async fn check_gates(&self, observed: &mut Observed, now: Timestamp) {

@@ -57,6 +57,25 @@ pub(crate) fn clusters_of_operation(
         .collect()
 }
 
+/// The clusters that get their commits from this one.
+pub(crate) fn followers(
+    clusters: &Store<GuardedCluster>,
+    staging: &GuardedCluster,
+) -> Vec<ObjectRef<GuardedCluster>> {
+    let follows = |it: &KubernetesCluster| {
+        it.namespace() == staging.namespace()
+            && it
+                .spec
+                .promotion
+                .iter()
+                .any(|it| it.from == staging.name_any())
+    };
+    let all = clusters.state().into_iter();
+    all.filter(|it| it.0.iter().any(follows))
+        .map(|it| ObjectRef::from_obj(&*it))
+        .collect()
+}
+
 /// The cluster that an object refers to.
 pub(crate) fn cluster_named<K: ResourceExt>(
     object: DeserializeGuard<K>,

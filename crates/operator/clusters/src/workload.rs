@@ -4,7 +4,7 @@
 //! - [`evicted`]: follows the workloads that a drain moves; [`volumes`]: the volumes that exist on only one Node
 //! - [`residents`]: the Pods that a drain moves, with their [`replicas`], their [`placement`] and the [`webhooks`] that they serve
 //! - [`watched`]: keeps Nodes and Leases current between queries
-//! - [`k0s`]: the objects that k0s keeps for its controllers
+//! - [`k0s`]: the objects that k0s keeps for its controllers; [`removed_apis`]: what an upgrade would break
 //! - [`contact`]: tracks how long a cluster has been reachable or unreachable
 
 mod drains;
@@ -12,6 +12,7 @@ mod etcd;
 mod evicted;
 pub(crate) mod k0s;
 mod placement;
+mod removed_apis;
 mod replicas;
 pub(crate) mod residents;
 mod view;
@@ -97,6 +98,7 @@ struct CachedCluster {
     asked: BTreeMap<String, Timestamp>,
     evicted: Evicted,
     leases: Leases,
+    removed_apis: Option<removed_apis::Search>,
 }
 
 /// The most recent attempt to read a cluster's kubeconfig from its machines.
@@ -270,11 +272,14 @@ pub(crate) fn detour<'a>(observed: &'a Observed, kubeconfig: &str) -> Option<(St
     let server = server_of(kubeconfig)?;
     let (host, port) = server.strip_prefix("https://")?.rsplit_once(':')?;
     let other = substitute_api_server(observed, host.trim_matches(['[', ']']))?;
-    let url = match other.contains(':') {
-        true => format!("https://[{other}]:{port}"),
-        false => format!("https://{other}:{port}"),
-    };
-    Some((kubeconfig.replace(&server, &url), other))
+    Some((kubeconfig.replace(&server, &url_of(other, port)), other))
+}
+
+fn url_of(host: &str, port: &str) -> String {
+    match host.contains(':') {
+        true => format!("https://[{host}]:{port}"),
+        false => format!("https://{host}:{port}"),
+    }
 }
 
 /// Returns the URL of the API server. A published kubeconfig has exactly one.

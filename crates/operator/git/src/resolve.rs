@@ -59,6 +59,33 @@ pub async fn default_branch(
     }))
 }
 
+/// Lists the branches that match one of `patterns`, in which `*` stands for any text, with their heads.
+#[doc(hidden)]
+pub async fn branches(
+    url: &GitUrl,
+    patterns: &[String],
+    credentials: &Credentials,
+    deadline: Duration,
+) -> Result<Vec<(String, CommitId)>, GitError> {
+    let git = Git::new(url, credentials).await?;
+    let patterns = Vec::from_iter(
+        patterns
+            .iter()
+            .map(|it| format!("refs/heads/{}", it.trim_start_matches("refs/heads/"))),
+    );
+    let mut arguments = vec!["ls-remote", "--heads", "--", url.as_str()];
+    arguments.extend(patterns.iter().map(String::as_str));
+    let answer = git.run(&arguments, None, deadline).await?;
+    let branch = |line: &str| {
+        let (commit, name) = line.split_once("\trefs/heads/")?;
+        Some((name.to_owned(), commit.parse().ok()?))
+    };
+    Ok(String::from_utf8_lossy(&answer)
+        .lines()
+        .filter_map(branch)
+        .collect())
+}
+
 /// The full names that `reference` may stand for, best first.
 fn candidates(reference: Option<&str>) -> Vec<String> {
     match reference {

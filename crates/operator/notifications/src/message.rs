@@ -34,6 +34,14 @@ pub(crate) enum CommitState {
     Superseded,
 }
 
+/// What a commit status reports, other than the commit's rollout.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Check {
+    /// The preview of this branch.
+    Preview(String),
+    Promotion,
+}
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Message {
@@ -50,6 +58,8 @@ pub(crate) struct Message {
     /// Whether the cluster serves, in a message about a problem.
     #[serde(default)]
     pub(crate) service: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) check: Option<Check>,
 }
 
 impl Message {
@@ -67,6 +77,7 @@ impl Message {
             commit: notice.commit.clone(),
             machines: notice.machines.iter().take(20).cloned().collect(),
             service: String::new(),
+            check: None,
         }
     }
 

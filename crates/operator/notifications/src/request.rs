@@ -8,7 +8,7 @@ use nico_api::kubernetes_cluster::ProviderType::{
 use ring::hmac;
 use serde_json::{Value, json};
 
-use crate::message::{CommitState, Kind, Message};
+use crate::message::{Check, CommitState, Kind, Message};
 
 /// A provider with the content of its Secret.
 pub(crate) struct Endpoint {
@@ -22,7 +22,7 @@ pub(crate) struct Endpoint {
 #[derive(Clone, Default)]
 pub(crate) struct Sender {
     pub(crate) name: String,
-    /// Its page in the web UI. A commit status has no link, because it may be public.
+    /// Its page in the web UI. A commit status may be public, so only that of a preview, which a user has switched on, has a link.
     pub(crate) link: Option<String>,
     /// Its branch or tag.
     pub(crate) reference: Option<String>,
@@ -88,8 +88,13 @@ pub(crate) fn build(
                 .as_ref()
                 .ok_or("the cluster has no commit yet")?;
             let mut status = status(*kind, cluster, message);
+            let mut reference = sender.reference.as_ref();
+            if let Some(Check::Preview(branch)) = &message.check {
+                status["target_url"] = json!(format!("{link}/previews/{commit}"));
+                reference = Some(branch);
+            }
             // GitLab would otherwise choose any branch that has the commit.
-            if let Some(reference) = sender.reference.as_ref().filter(|_| *kind == Gitlab) {
+            if let Some(reference) = reference.filter(|_| *kind == Gitlab) {
                 status["ref"] = json!(reference);
             }
             (format!("{repository}/statuses/{commit}"), status)
@@ -126,8 +131,10 @@ fn repository_api(kind: ProviderType, origin: &str, path: &str) -> Option<String
 }
 
 fn status(kind: ProviderType, cluster: &str, message: &Message) -> Value {
-    let (state, suffix) = match message.event {
-        Kind::Status(state) => (state, ""),
+    let (state, suffix) = match (message.event, &message.check) {
+        (Kind::Status(state), None) => (state, ""),
+        (Kind::Status(state), Some(Check::Preview(_))) => (state, "/preview"),
+        (Kind::Status(state), Some(Check::Promotion)) => (state, "/promotion"),
         _ => (CommitState::Success, "/test"),
     };
     let state = match (state, kind) {

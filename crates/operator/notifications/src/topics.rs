@@ -5,15 +5,15 @@ use std::collections::BTreeSet;
 use kube::ResourceExt;
 use nico_api::explanation::{Level, Notice};
 use nico_api::git_sync::Severity;
-use nico_api::kubernetes_cluster::conditions::{BACKED_UP, READY};
-use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult};
+use nico_api::kubernetes_cluster::conditions::{BACKED_UP, READY, SUPPORTED};
+use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult, KubernetesClusterStatus};
 use nico_api::reason::{BlockerClass, ClusterReason, SyncReason};
 use nico_api::remediation::Record;
 use nico_api::{GitSync, KubernetesCluster, Machine, condition, labels};
 use nico_clusters::report::machine_state::MachineState;
 use nico_clusters::report::status::ClusterReport;
 
-use crate::message::{CommitState, Kind, Message};
+use crate::message::{Check, CommitState, Kind, Message};
 
 // The seconds for which a state has to last before it is reported.
 const ERROR: i64 = 5;
@@ -140,10 +140,9 @@ impl Topics {
         topics.judge_outage(report);
         topics.add_providers(cluster, report);
         if let Some(rollout) = report.rollout.as_ref().filter(|_| {
-            explanation
-                .notices
-                .iter()
-                .all(|it| it.reason == PROVIDER_FAILED)
+            explanation.notices.iter().all(|it| {
+                it.reason == PROVIDER_FAILED || it.reason == ClusterReason::NotPromoted.as_str()
+            })
         }) {
             let notice = Notice {
                 level: Level::Warning,
@@ -175,7 +174,10 @@ impl Topics {
         }
         if let Some(sync) = sync {
             topics.add_sync(sync);
+            topics.add_previews(sync, &report.name);
         }
+        topics.add_support(&status);
+        topics.add_promotion(report);
         if let Some(id) = cluster.annotations().get(labels::TEST_NOTIFICATION) {
             let notice = Notice {
                 what: "this is a test".to_owned(),
@@ -383,6 +385,82 @@ impl Topics {
         }
     }
 
+    /// The message changes at the end of life itself, which is worth a second one.
+    fn add_support(&mut self, status: &KubernetesClusterStatus) {
+        if let Some(support) =
+            condition::find(&status.conditions, SUPPORTED).filter(|it| it.status == "False")
+        {
+            let notice = Notice {
+                level: Level::Warning,
+                what: "the software needs an update".to_owned(),
+                cause: support.message.clone(),
+                ..Notice::default()
+            };
+            self.add(
+                format!("support {}", support.message),
+                Kind::Problem,
+                &notice,
+                WARNING,
+            );
+        }
+    }
+
+    fn add_check(&mut self, check: Check, commit: &str, state: CommitState, text: &str) {
+        let key = format!("check {commit} {check:?} {text}");
+        self.add(key, Kind::Status(state), &about(commit, text), 0)
+            .message
+            .check = Some(check);
+    }
+
+    fn add_previews(&mut self, sync: &GitSync, cluster: &str) {
+        for preview in sync
+            .status
+            .iter()
+            .flat_map(|it| &it.previews)
+            .filter(|it| it.cluster == cluster)
+        {
+            let state = match preview.passed {
+                None => CommitState::Pending,
+                Some(true) => CommitState::Success,
+                Some(false) => CommitState::Failure,
+            };
+            self.add_check(
+                Check::Preview(preview.branch.clone()),
+                &preview.commit,
+                state,
+                &preview.message,
+            );
+        }
+    }
+
+    fn add_promotion(&mut self, report: &ClusterReport) {
+        let Some(status) = &report.promotion else {
+            return;
+        };
+        for (commit, state, text) in [
+            (
+                &status.dropped_commit,
+                CommitState::Superseded,
+                "was not promoted",
+            ),
+            (&status.introduced_by, CommitState::Success, "is promoted"),
+            (
+                &status.pending_commit,
+                CommitState::Pending,
+                &status.message,
+            ),
+        ] {
+            if let Some(commit) = commit {
+                self.add_check(
+                    Check::Promotion,
+                    commit,
+                    state,
+                    text.trim_start_matches(&format!("commit {commit:.7} ")),
+                );
+            }
+        }
+    }
+
     /// A commit that the sync holds back never enters the cluster's history.
     fn add_sync(&mut self, sync: &GitSync) -> Option<()> {
         let status = sync.status.as_ref()?;
@@ -538,6 +616,14 @@ mod tests {
             (
                 json!({"conditions": condition("RollingOut", "DrainBlocked"), "rollout": rollout, "blockers": [blocker]}),
                 "RolloutStuck 300",
+            ),
+            (
+                json!({"conditions": condition("Supported", "NixosEndOfLife")}),
+                "Problem 300",
+            ),
+            (
+                json!({"promotion": {"pendingCommit": "c"}}),
+                "Status(Pending) 0",
             ),
             (
                 json!({"history": [{"commit": "c", "result": "Superseded"}]}),

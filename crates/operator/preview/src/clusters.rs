@@ -53,6 +53,21 @@ pub async fn preview(
     request: &Request,
     progress: &dyn Fn(&str),
 ) -> Result<Preview, Error> {
+    preview_with(Systems::new(), client, request, progress).await
+}
+
+/// Like [`preview`], for a server whose own work comes first.
+#[doc(hidden)]
+pub async fn preview_in_background(client: &Client, request: &Request) -> Result<Preview, Error> {
+    preview_with(Systems::in_background(), client, request, &|_| {}).await
+}
+
+async fn preview_with(
+    systems: Systems,
+    client: &Client,
+    request: &Request,
+    progress: &dyn Fn(&str),
+) -> Result<Preview, Error> {
     let (now, parameters) = (Timestamp::now(), ListParams::default());
     let (clusters, syncs): (Api<KubernetesCluster>, Api<GitSync>) = match &request.namespace {
         Some(it) => (
@@ -74,7 +89,7 @@ pub async fn preview(
         syncs,
         context: Context {
             sources: Sources::new(request.target.clone(), request.settings.allow_file_urls).await?,
-            systems: Systems::new(),
+            systems,
             progress,
             now,
         },
@@ -113,11 +128,42 @@ pub async fn preview(
             None => "cannot find a cluster that uses this repository; name the cluster".to_owned(),
         }));
     }
+    clusters
+        .iter()
+        .for_each(|it| _ = remark_on_promotion(it, &mut previews));
     Ok(Preview {
         observed_at: Time(now),
         api: None,
         clusters: previews,
     })
+}
+
+/// Says that a cluster gets its changes late, and whether the one that it follows tries them.
+fn remark_on_promotion(cluster: &KubernetesCluster, previews: &mut [ClusterPreview]) -> Option<()> {
+    let from = &cluster.spec.promotion.as_ref()?.from;
+    let find = |name: &str| {
+        previews.iter().position(|it| {
+            it.name == name && Some(&it.namespace) == cluster.metadata.namespace.as_ref()
+        })
+    };
+    let changes = |index: usize| {
+        previews[index]
+            .machines
+            .iter()
+            .any(|it| it.outcome != Outcome::Unchanged)
+    };
+    let own = find(&cluster.name_any()).filter(|it| changes(*it))?;
+    let remark = match find(from).map(changes) {
+        Some(true) => format!("the cluster gets this commit after its soak on {from}"),
+        Some(false) => {
+            format!("{from} does not test this commit, which changes none of its systems")
+        }
+        None => format!(
+            "the cluster gets this commit through {from}, which does not test it unless its own systems change"
+        ),
+    };
+    previews[own].remarks.push(remark);
+    Some(())
 }
 
 fn unobserved(cluster: &KubernetesCluster) -> impl FnOnce(ObserveError) -> Error {

@@ -4,11 +4,13 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::join_all;
 use nico_api::NixosConfigurationSpec;
 use nico_api::nixos_configuration::{AdditionalFile, Delivery};
-use nico_evaluation::{Evaluator, Flake, Request};
+use nico_evaluation::{Environment, Evaluator, Flake, Limits, Request};
 use nico_machines::configuration::checkout::{Checkout, Checkouts};
 use nico_process::{Command, ProgramError, Runner};
 
@@ -18,6 +20,21 @@ use crate::system::{DETAILS, System};
 
 /// The number of derivations that are passed to one command.
 const ARGUMENTS: usize = 50;
+
+const BACKGROUND_LIMITS: Limits = Limits {
+    memory: 4 << 30,
+    timeout: Duration::from_mins(15),
+};
+
+struct LowPriority;
+
+impl Environment for LowPriority {
+    fn command(&self, program: &str) -> Command {
+        let mut command = Command::new("nice");
+        command.args(["-n", "19", program]);
+        command
+    }
+}
 
 /// A system to evaluate.
 pub(crate) struct Job<'a> {
@@ -53,6 +70,20 @@ impl Systems {
     pub(crate) fn new() -> Self {
         Self {
             evaluator: Evaluator::interactive(),
+            graph: Graph::default(),
+        }
+    }
+
+    /// Uses one process at a time, with the lowest priority and the operator's default limits.
+    pub(crate) fn in_background() -> Self {
+        let evaluator = Evaluator::new(nico_evaluation::Settings {
+            cores: 1,
+            limits: Some(BACKGROUND_LIMITS),
+            cache: None,
+            environment: Arc::new(LowPriority),
+        });
+        Self {
+            evaluator,
             graph: Graph::default(),
         }
     }

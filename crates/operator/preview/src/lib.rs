@@ -9,7 +9,7 @@
 //! - `source`: fetches commits and copies the working tree
 //! - `evaluate`: runs Nix; `system`, `derivations`: read its output; no I/O
 //! - `manifests`: applies changed manifests to a copy of the cluster's state; no I/O
-//! - `compare`: compares two systems; no I/O
+//! - `compare`: compares two systems; `installed`: reads the packages of a running one; no I/O
 //! - `rollout`: lets the operator's planner roll out the change to a simulated cluster; no I/O
 
 mod adoption;
@@ -19,6 +19,8 @@ mod compare;
 mod derivations;
 mod error;
 mod evaluate;
+#[doc(hidden)]
+pub mod installed;
 mod manifests;
 pub mod render;
 pub mod report;
@@ -27,6 +29,8 @@ mod source;
 mod system;
 
 pub use adoption::systems_to_adopt;
+#[doc(hidden)]
+pub use clusters::preview_in_background;
 pub use clusters::{Request, preview};
 pub use error::Error;
 pub use source::Target;

@@ -236,6 +236,9 @@ pub struct Rollout {
     pub blockers: Vec<String>,
     /// The machines whose change the blockers prevent.
     pub waiting: Vec<String>,
+    /// The reason why the change of the Kubernetes version would not be made. It is also among the blockers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refusal: Option<String>,
 }
 
 /// Machines that are changed at the same time.

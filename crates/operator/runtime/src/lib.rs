@@ -39,6 +39,8 @@ pub mod paging;
 pub mod process;
 pub mod proxy;
 pub mod redaction;
+#[doc(hidden)]
+pub mod removed_apis;
 pub mod server;
 pub mod server_status;
 pub mod shutdown;

@@ -25,7 +25,9 @@ pub(crate) async fn execute(
     let (client, namespace) = (&context.client, sync.namespace().unwrap_or_default());
     for action in actions {
         match action {
-            Action::SetStatus(status) => {
+            Action::SetStatus(mut status) => {
+                // That field belongs to the server's previews.
+                status.previews.clear();
                 let written = status::apply(client, labels::SYNC_CONTROLLER, sync, status).await;
                 sync.status = written
                     .map_err(|error| failure("update the status", &error))?

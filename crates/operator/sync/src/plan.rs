@@ -360,6 +360,7 @@ fn requeue(sync: &GitSync, status: &GitSyncStatus, reason: SyncReason, now: Time
 /// Returns the status that reports a write that failed after its dry run had passed.
 pub(crate) fn interrupted(sync: &GitSync, failure: &Failure, now: Timestamp) -> GitSyncStatus {
     let mut status = sync.status.clone().unwrap_or_default();
+    status.previews.clear();
     status.observed_generation = sync.metadata.generation;
     status.last_handled_reconcile_at = sync.annotations().get(labels::RECONCILE_AT).cloned();
     let (conditions, generation) = (&mut status.conditions, sync.metadata.generation);

@@ -232,6 +232,7 @@ fn advice(field: &str) -> Option<&'static str> {
         }
         "mode" => "write an octal mode such as 0600",
         "owner" => "write USER or USER:GROUP",
+        "previewBranches" => "write the name of a branch, with * for any text, such as renovate/*",
         "ref" => "write the name of a branch or tag, or a full commit hash",
         "region" => "write the name of a region, such as us-east-1",
         "sshUser" => "write only the name of a user, such as root",

@@ -49,6 +49,8 @@ pub mod quantity;
 pub mod quotas;
 pub mod rbac;
 pub mod references;
+#[doc(hidden)]
+pub mod removals;
 pub mod resource_claims;
 pub mod runtime_classes;
 pub mod scaling;

@@ -79,16 +79,6 @@ const FLAGS: [(u32, Component, &str); 6] = [
 
 const ADMISSION_PLUGINS: [(u32, &str); 1] = [(30, "SecurityContextDeny")];
 
-/// Resources whose objects are lost, as `GROUP/VERSION/PLURAL`.
-const RESOURCES: [(u32, &str); 3] = [
-    (29, "networking.k8s.io/v1alpha1/clustercidrs"),
-    (32, "resource.k8s.io/v1alpha3/podschedulingcontexts"),
-    (
-        37,
-        "scheduling.k8s.io/v1alpha2/workloads scheduling.k8s.io/v1alpha2/podgroups",
-    ),
-];
-
 /// The extra arguments of a component that Kubernetes 1.`minor` removes, each as a sentence.
 pub fn arguments(minor: u32, component: Component, arguments: &[(String, String)]) -> Vec<String> {
     let flags = FLAGS.iter().filter(|it| (it.0, it.1) == (minor, component));
@@ -115,7 +105,7 @@ pub fn arguments(minor: u32, component: Component, arguments: &[(String, String)
 
 /// The resources that Kubernetes 1.`minor` removes with their objects, as `GROUP/VERSION/PLURAL`.
 pub fn resources(minor: u32) -> impl Iterator<Item = &'static str> {
-    names(&RESOURCES, minor)
+    nico_objects::removals::resources(minor)
 }
 
 fn names(table: &[(u32, &'static str)], minor: u32) -> impl Iterator<Item = &'static str> {

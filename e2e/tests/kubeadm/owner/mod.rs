@@ -12,6 +12,7 @@ mod rack;
 mod replicas;
 mod steps;
 mod timeline;
+mod updates;
 mod workstation;
 
 use std::time::Duration;

@@ -166,9 +166,9 @@ move_on() {
 processes() { for node in cp-01 cp-03; do on $node "pgrep 'kubelet|etcd|kube-apiserver|k3s-server'"; done; }
 
 lose_node() {
-    nico etcd backup home | grep -om 1 'home-[0-9-]*' >backup
-    await on cp-03 test -f "/var/lib/nico/copies/default/home/$(cat backup).json"
-    processes >processes
+    nico etcd backup home | grep -om 1 'home-[0-9-]*' >backup.txt
+    await on cp-03 test -f "/var/lib/nico/copies/default/home/$(cat backup.txt).json"
+    processes >processes.txt
     touch www/plugs/cp-02/switched-off
     await is_off cp-02
 }
@@ -176,7 +176,7 @@ lose_node() {
 recover() {
     start_server --recover-from 10.0.0.13
     await says '2/3 ready' nico status home
-    nico etcd restore home "$(cat backup)" --dry-run
+    nico etcd restore home "$(cat backup.txt)" --dry-run
     nico etcd backup home
-    processes | diff processes -
+    processes | diff processes.txt -
 }

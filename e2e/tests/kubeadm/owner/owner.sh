@@ -18,6 +18,7 @@ create() {
     minHealthyTime: 10s
     nodeReadyTimeout: 2m
     drain: {timeout: 90s}
+  exemptFromSupportCheck: [Kubernetes]
   remediation: {unhealthyTimeout: 45s, stepTimeout: 90s}
   notifications: [{name: phone, type: generic-hmac, secretRef: {name: phone}}]
 END

@@ -8,11 +8,13 @@ mod history;
 mod maintenance;
 mod notifications;
 mod pod_tests;
+mod promotion;
 mod protection;
 mod restart;
 mod spec;
 mod status;
 mod stop;
+mod support;
 mod workloads;
 
 use k8s_openapi::jiff::Timestamp;
@@ -34,6 +36,8 @@ pub use history::{Irreversible, IrreversibleCause};
 pub use maintenance::{Day, Maintenance, MaintenanceScope, Override, Window};
 pub use notifications::{Provider, ProviderType};
 pub use pod_tests::{PodTest, PodTests};
+#[doc(hidden)]
+pub use promotion::{Promotion, PromotionState, PromotionStatus};
 pub use protection::PendingRemoval;
 pub use restart::{Before, CertificateStatus, RestartFailure, RestartRequest, RestartStatus};
 pub use spec::{
@@ -47,6 +51,8 @@ pub use status::{
 pub use stop::Stop;
 #[doc(hidden)]
 pub use stop::StopPhase;
+#[doc(hidden)]
+pub use support::{Software, Support};
 pub use workloads::{DisturbedWorkload, FailingRequest, PodController};
 
 impl KubernetesCluster {

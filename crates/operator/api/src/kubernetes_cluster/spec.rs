@@ -132,6 +132,9 @@ pub struct KubernetesClusterSpec {
     /// `username` and `password`, or `ssh-privatekey` and optionally `known_hosts`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub credentials_ref: Option<LocalReference>,
+    /// If set, the cluster gets a commit only after another cluster has run it. Manifests still apply at once.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub promotion: Option<Box<super::Promotion>>,
     /// The Machines that run the control plane. At least one is required.
     #[x_kube(validation = ("(has(self.machines) && size(self.machines) > 0) || (has(self.count) && self.count > 0)", "controlPlane requires either machines, or machineSelector with a count of at least 1"))]
     #[x_kube(validation = ("(has(self.machines) && size(self.machines) > 0) || has(self.machineSelector)", "controlPlane requires machineSelector if machines is not set"))]
@@ -208,6 +211,11 @@ pub struct KubernetesClusterSpec {
     /// finally replaces it with a spare.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remediation: Option<Box<Remediation>>,
+
+    /// Software whose end of life is not reported, neither by the condition `Supported` nor by a metric.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 3))]
+    pub exempt_from_support_check: Vec<super::Software>,
 
     /// The services that receive notifications and commit statuses.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -309,10 +317,13 @@ pub struct RolloutStrategy {
     /// set a fixed order. They also let a downgrade or a skipped minor version through, with a warning.
     #[serde(default)]
     pub order: RolloutOrder,
-    /// A Kubernetes version, such as `1.31.4`, that is rolled out although it is a downgrade or skips a
-    /// minor version.
+    /// A Kubernetes version, such as `1.31.4`, that is rolled out although it is a downgrade, skips a
+    /// minor version, or removes an API that is in use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allow_version: Option<String>,
+    /// Whether an upgrade of Kubernetes waits while the cluster uses an API that the new version removes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub check_removed_apis: bool,
     /// Maximum number of workers that can be unavailable at the same time: an integer of at least
     /// 1, or a percentage.
     #[serde(default = "default_max_unavailable")]
@@ -421,6 +432,7 @@ impl Default for RolloutStrategy {
         Self {
             order: RolloutOrder::default(),
             allow_version: None,
+            check_removed_apis: false,
             max_unavailable_workers: default_max_unavailable(),
             drain: Drain::default(),
             harmless_changes: None,

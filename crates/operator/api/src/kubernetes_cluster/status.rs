@@ -73,6 +73,18 @@ pub struct KubernetesClusterStatus {
     /// `ref`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollback: Option<Rollback>,
+    /// The progress of `spec.promotion`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub promotion: Option<Box<super::PromotionStatus>>,
+    /// Time since which every node has run the desired systems and been healthy, without a pending reboot.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub healthy_since: Option<Time>,
+    /// The longest `soakTime` of another cluster that each deployment has outlasted, by the commit that introduced it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub soaked_seconds: BTreeMap<String, i64>,
+    /// The end of support for the oldest NixOS, Kubernetes and nixpkgs of the nodes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub support: Vec<super::Support>,
     /// The restart that `nico restart` has requested last. Absent if it was canceled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restart: Option<RestartStatus>,
@@ -133,7 +145,7 @@ pub struct KubernetesClusterStatus {
     pub restore: Option<RestoreInProgress>,
     /// Conditions `Ready`, `MachinesSelected`, `SourceResolved`, `ControlPlaneReady`,
     /// `DataPlaneReady`, `KubeconfigAvailable`, `NodesHealthy`, `EtcdHealthy`, `RollingOut`,
-    /// `Paused`, `CertificatesValid` once a certificate is known, and `BackedUp` if the spec has `backup`.
+    /// `Paused`, `CertificatesValid` once a certificate is known, `Supported` once a version is, and `BackedUp` if the spec has `backup`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "crate::schema::conditions")]
     pub conditions: Vec<Condition>,
@@ -387,6 +399,8 @@ pub mod conditions {
     pub const CERTIFICATES_VALID: &str = "CertificatesValid";
     /// The last backup of etcd has succeeded, and is not overdue. Does not affect `Ready`.
     pub const BACKED_UP: &str = "BackedUp";
+    /// NixOS, Kubernetes and nixpkgs get security fixes for at least 30 more days. Does not affect `Ready`.
+    pub const SUPPORTED: &str = "Supported";
     /// The spec cannot be deployed until an input changes, for example after a failed rollout. Absent otherwise.
     pub const STALLED: &str = "Stalled";
     /// The cluster is Ready, and a new commit is being evaluated or staged. Absent otherwise.

@@ -120,6 +120,9 @@ pub struct View {
     /// The same for all Nodes, or the error of that request. Only `nico plan` reads them.
     #[doc(hidden)]
     pub all_pods: Option<Box<Result<super::pods::Pods, String>>>,
+    /// The uses of APIs that the [next version](crate::plan::queries::version_to_check) removes, each as a clause.
+    #[doc(hidden)]
+    pub removed_apis: Vec<String>,
     /// The Pods that replace evicted ones, and have not started yet.
     pub starting: Vec<StartingPod>,
     /// The workloads whose Pods a drain has evicted, and that are not known to run again, as `NAMESPACE/NAME`.

@@ -5,6 +5,7 @@
 //! - [`configuration`] builds each NixosConfiguration, with its [`installation`], its join target ([`cluster_init`]), its
 //!   [`reboots`] and the commit of a [`rollback`]
 //! - [`commits`] finds the commits with the same systems; [`attempt`] identifies their rollout
+//! - [`promotion`] chooses the commit of a cluster that follows another
 //! - [`proven`] chooses an earlier commit for a machine that joins or is reset
 //! - [`restart`] finds the machines that need one; [`renewal`] chooses the kubeconfig
 
@@ -15,6 +16,7 @@ pub(crate) mod commits;
 pub mod configuration;
 pub mod installation;
 pub(crate) mod leaving;
+pub mod promotion;
 pub(crate) mod proven;
 pub(crate) mod reboots;
 pub mod renewal;

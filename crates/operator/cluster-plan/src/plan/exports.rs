@@ -12,6 +12,8 @@ pub use super::permitted::window;
 pub use super::reported::forecast;
 pub use super::reported::status;
 pub use super::steps::{deletion, rollout};
+#[doc(hidden)]
+pub use super::{desired::promotion, known::support};
 
 /// Former path of types in [`nico_api::node_change`].
 pub mod annotations {

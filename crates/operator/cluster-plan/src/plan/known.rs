@@ -33,6 +33,7 @@ pub(crate) mod replaced;
 pub(crate) mod reversibility;
 pub(crate) mod revision;
 pub(crate) mod settings;
+pub mod support;
 pub(crate) mod token;
 pub mod topology;
 pub(crate) mod version;

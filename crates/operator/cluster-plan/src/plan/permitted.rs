@@ -5,7 +5,7 @@
 //! - [`restart_rules`], [`join_rules`], [`removal_rules`], [`outage`] and [`suspects`] protect the cluster
 //! - [`watch`] follows the updated nodes, and [`workloads`] what was evicted; [`taints`] keeps a Node for the Pods
 //! - [`window`], [`gates`], [`gate_check`] and [`approval`] are the waits that a user has asked for
-//! - [`order`] says which role goes first, and refuses unsupported changes of the version; [`own_host`] puts NICO's own node last
+//! - [`order`] says which role goes first, and refuses unsupported changes of the version, as does [`removed_apis`]; [`own_host`] puts NICO's own node last
 
 pub(crate) mod approval;
 pub(crate) mod blocker;
@@ -21,6 +21,7 @@ pub(crate) mod outage;
 pub(crate) mod own_host;
 pub(crate) mod remediation_rules;
 pub(crate) mod removal_rules;
+pub(crate) mod removed_apis;
 pub(crate) mod restart_rules;
 pub(crate) mod stage;
 pub(crate) mod suspects;

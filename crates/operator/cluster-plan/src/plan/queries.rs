@@ -8,6 +8,7 @@ mod kubeconfig;
 mod lost_kubeconfig;
 mod pod_tests;
 mod substitute;
+mod upgrade;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,6 +47,8 @@ pub use kubeconfig::{
 pub use lost_kubeconfig::without_kubeconfig;
 pub use pod_tests::nodes_to_test;
 pub use substitute::substitute_api_server;
+#[doc(hidden)]
+pub use upgrade::version_to_check;
 
 /// Whether an update, join, removal, restart or disruptive operation is pending or in progress. If so, the controller
 /// reads Pods and etcd members from the workload cluster in addition to its Nodes.

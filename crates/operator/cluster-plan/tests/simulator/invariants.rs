@@ -232,6 +232,7 @@ pub(crate) fn of_plan(
         return Ok(());
     }
     hosts::of_plan(world, number, observed, plan)?;
+    world.check_promotion()?;
     own_host::of_plan(world, number, observed, plan)?;
     departures::of_plan(world, number, observed, plan)?;
     progress::of_plan(world, number, observed, plan)?;

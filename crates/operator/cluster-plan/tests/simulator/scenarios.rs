@@ -10,6 +10,7 @@ mod own_host;
 mod phases;
 mod placement;
 mod power;
+mod promotion;
 mod proven;
 mod rare;
 mod remediation;

@@ -39,6 +39,7 @@ impl World {
     /// Builds the snapshot of a cluster. Like the real operator, this runs only the queries that the planner asks for.
     pub(crate) fn observe(&mut self, number: usize) -> Observed {
         let mut observed = self.objects(number);
+        self.add_promotion(number, &mut observed);
         observed.comparison = self.compare(number, &observed);
         let mut is_published = observed.has_responded();
         if !is_published {
@@ -197,6 +198,8 @@ impl World {
             machines: self.machines.clone(),
             unreadable_machines: BTreeMap::new(),
             is_deleted_indirectly: false,
+            promotion: None,
+            soak_seconds: vec![],
             surveys: BTreeMap::new(),
             other_clusters: other_clusters.collect(),
             deleted_clusters: self
@@ -337,6 +340,7 @@ impl World {
             local_volumes: None,
             pods,
             all_pods: None,
+            removed_apis: vec![],
             refused_evictions: BTreeMap::new(),
             starting,
             silent,

@@ -13,6 +13,7 @@ mod manual_changes;
 mod operations;
 mod placement;
 mod power;
+pub(crate) mod promotion;
 mod settings;
 mod stops;
 mod trials;
@@ -77,6 +78,8 @@ pub(crate) struct World {
     pub(crate) approvals: BTreeMap<String, Rc<Decision>>,
     /// The number of the host on which NICO runs. The simulated operator outlives it.
     pub(crate) own_host: Option<usize>,
+    /// Set if the second cluster follows the first.
+    pub(crate) soaks: Option<promotion::Soaks>,
     fails_next_operation: bool,
     pub(crate) refuses_configurations: bool,
     pub(crate) commits: Vec<Commit>,
@@ -115,6 +118,7 @@ impl World {
             operations: vec![],
             approvals: BTreeMap::new(),
             own_host: None,
+            soaks: None,
             fails_next_operation: false,
             refuses_configurations: false,
             commits: vec![Commit {

@@ -86,6 +86,11 @@ pub const DESCRIPTIONS: &[Metric] = &[
         "when the client certificate of the published kubeconfig expires, as Unix time; absent if the kubeconfig has a token",
     ),
     Metric::gauge(
+        "nico_support_end_timestamp_seconds",
+        &["namespace", "cluster", "software"],
+        "when the support for the oldest `NixOS`, `Kubernetes` or `Nixpkgs` of the nodes ends, as Unix time",
+    ),
+    Metric::gauge(
         "nico_certificate_expiry_timestamp_seconds",
         &["namespace", "cluster"],
         "when the first certificate of a node expires, as Unix time; CAs are not included",

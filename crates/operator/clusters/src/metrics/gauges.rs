@@ -127,6 +127,7 @@ impl Collector for Clusters {
         let sizes: Family<Vec<(String, String)>, Gauge> = Family::default();
         let quotas: Family<Vec<(String, String)>, Gauge> = Family::default();
         let expiries: Family<Vec<(String, String)>, Gauge> = Family::default();
+        let support: Family<Vec<(String, String)>, Gauge> = Family::default();
         let stopped: Family<Vec<(String, String)>, Gauge> = Family::default();
         let providers: Family<Vec<(String, String)>, Gauge> = Family::default();
         let backup_times: Family<Vec<(String, String)>, Gauge> = Family::default();
@@ -164,6 +165,10 @@ impl Collector for Clusters {
                 expiries
                     .get_or_create(&labels(&[]))
                     .set(first.not_after.0.as_second());
+            }
+            for it in &status.support {
+                let labels = labels(&[("software", &format!("{:?}", it.software))]);
+                support.get_or_create(&labels).set(it.ends_at.0.as_second());
             }
             if let Some(last) = &status.last_backup {
                 backup_times
@@ -244,6 +249,13 @@ impl Collector for Clusters {
             "nico_certificate_expiry_timestamp_seconds",
             help,
             &expiries,
+        )?;
+        let help = "End of support for the software of a cluster, as Unix time";
+        encode(
+            &mut encoder,
+            "nico_support_end_timestamp_seconds",
+            help,
+            &support,
         )?;
         let version = ConstGauge::new(1_i64);
         let mut info = encoder.encode_descriptor(

@@ -4,11 +4,14 @@ use std::collections::BTreeSet;
 
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
+use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
+use kube::core::DeserializeGuard;
 use kube::{Api, CustomResourceExt, Resource, ResourceExt};
 use nico_api::KubernetesCluster;
 
-use crate::observed::OtherCluster;
+use crate::observed::{Observed, OtherCluster};
+use crate::plan::promotion;
 
 use super::{ObserveError, Observer, reading};
 
@@ -88,6 +91,41 @@ impl Observer {
             }
         }
         Ok(unknown)
+    }
+
+    /// The cluster that this one follows is read from the API, because its change may have reached only the trigger.
+    pub(super) async fn add_promotion(
+        &self,
+        observed: &mut Observed,
+        now: Timestamp,
+    ) -> Result<(), ObserveError> {
+        let (cluster, mut all) = (&observed.cluster, self.clusters.state());
+        let namespace = cluster.namespace().unwrap_or_default();
+        all.retain(|it| {
+            it.meta().namespace == cluster.metadata.namespace
+                && it.meta().name != cluster.metadata.name
+        });
+        if let Some(from) = cluster.spec.promotion.as_ref().map(|it| &it.from)
+            && let Some(cached) = all.iter_mut().find(|it| it.name_any() == *from)
+        {
+            let api = Api::<DeserializeGuard<KubernetesCluster>>::namespaced(
+                self.client.clone(),
+                &namespace,
+            );
+            if let Some(current) = api
+                .get_opt(from)
+                .await
+                .map_err(reading(format!("KubernetesCluster {namespace}/{from}")))?
+            {
+                *cached = current.into();
+            }
+        }
+        let others = all
+            .iter()
+            .flat_map(|it| &it.0)
+            .filter(|it| it.metadata.deletion_timestamp.is_none());
+        promotion::apply(observed, &Vec::from_iter(others), now);
+        Ok(())
     }
 
     pub(super) fn other_clusters(

@@ -11,6 +11,7 @@ mod hosts;
 mod lockouts;
 mod pods;
 mod power;
+mod promotion;
 mod protection;
 mod ranking;
 mod refusals;

@@ -26,7 +26,6 @@ pub mod inventory;
 pub mod lane;
 pub mod machine_state;
 mod members;
-mod nixpkgs;
 pub mod placement;
 pub mod plan_report;
 pub mod read;

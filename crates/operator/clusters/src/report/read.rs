@@ -104,6 +104,8 @@ pub async fn without_secrets(
         .filter_map(|it| Some((it.spec.machine_ref.name.parse().ok()?, it.name_any())));
     Ok(Observed {
         is_deleted_indirectly: false,
+        promotion: None,
+        soak_seconds: vec![],
         surveys: BTreeMap::new(),
         cluster,
         machines: machines.collect(),

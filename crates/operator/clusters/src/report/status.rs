@@ -116,6 +116,9 @@ pub struct ClusterReport {
     /// Whether all backups would be lost together with the disk of the NICO server.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_only_local_backups: bool,
+    /// The progress of the promotion, if the cluster follows another.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub promotion: Option<nico_api::kubernetes_cluster::PromotionStatus>,
     /// The machine on which NICO itself runs, if it belongs to the cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub own_host: Option<OwnHost>,

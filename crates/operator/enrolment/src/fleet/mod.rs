@@ -213,7 +213,8 @@ impl Fleet {
     }
 
     /// Runs a script as root on a host and returns its standard output.
-    pub(crate) async fn run(&self, machine: &Machine, script: &str) -> Result<String, Error> {
+    #[doc(hidden)]
+    pub async fn run(&self, machine: &Machine, script: &str) -> Result<String, Error> {
         let session = self.access.connect(machine, &Deadlines::default()).await?;
         let output = session
             .run_as_root("sh -s", script.as_bytes(), SCRIPT_TIMEOUT)

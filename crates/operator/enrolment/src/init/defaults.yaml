@@ -1,5 +1,5 @@
   # A commit that changes only these is not evaluated. Add the directories of your applications.
-  ignoredPaths: [manifests, README.md, .github, .forgejo, .gitea]
+  ignoredPaths: [manifests, README.md, renovate.json, .github, .forgejo, .gitea]
   # Only `nico delete` erases the cluster, and a removal that loses data waits for `nico approve`.
   deletionProtection: true
   # The join token is copied to each machine over SSH, and never enters a Nix store.

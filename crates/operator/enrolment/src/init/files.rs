@@ -7,8 +7,10 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use futures::{StreamExt, TryStreamExt, stream};
+use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::Machine;
+use nico_cluster_plan::plan::support::End;
 use nico_cluster_plan::plan::topology::quote;
 
 use super::template::{self, Files};
@@ -27,6 +29,14 @@ const ENCRYPT_SECRETS: &str = "\
 # \"Critical settings\" in NICO's manual.
 true
 ";
+
+/// The places in which Renovate looks for its configuration, without the extensions `json` and `json5`.
+const RENOVATE: [&str; 4] = [
+    "renovate",
+    ".github/renovate",
+    ".gitlab/renovate",
+    ".renovaterc",
+];
 
 /// The number of hosts that are surveyed concurrently.
 const CONCURRENCY: usize = 16;
@@ -60,6 +70,26 @@ pub(super) async fn generate(
     // The flake may be that of a running cluster, so this file is no part of the template, which upgrades merge.
     if files.contains_key("modules/k3s.nix") && !directory.join("flake.nix").exists() {
         files.insert("encrypt-secrets.nix".to_owned(), ENCRYPT_SECRETS.to_owned());
+    }
+    if !directory.join("flake.nix").exists() {
+        let exists = |name: &&str| {
+            ["", ".json", ".json5"]
+                .iter()
+                .any(|it| directory.join(format!("{name}{it}")).is_file())
+        };
+        if !RENOVATE.iter().any(exists) {
+            files.insert(
+                "renovate.json".to_owned(),
+                include_str!("renovate.json").to_owned(),
+            );
+        }
+        let release = options
+            .nixpkgs
+            .split_once("nixos-")
+            .and_then(|it| End::of_nixos(it.1.get(.."YY.MM".len())?));
+        notes.extend(
+            release.and_then(|it| Some(format!("TO DO: {}", it.warning(Timestamp::now())?))),
+        );
     }
     let has_file = |it: &Machine| {
         directory

@@ -42,6 +42,8 @@ pub use upgrade::{Change, Plan, Upgrade, distribution_of, outdated};
 pub struct Options {
     /// Name of the cluster. Defaults to the only cluster in the manifests, or else to `home`.
     pub cluster: Option<String>,
+    /// The cluster that a new one follows.
+    pub promote_from: Option<String>,
     /// The URL from which the operator will fetch a new cluster's flake. Defaults to the URL of another cluster in
     /// the manifests, or else to the directory itself.
     pub repository: Option<GitUrl>,

@@ -105,6 +105,19 @@ impl Target {
         branch: &str,
     ) -> Result<Vec<String>, Error> {
         let mut tasks = Vec::new();
+        if let Some(from) = &options.promote_from {
+            if self.existing.is_some() {
+                return Err(Error::Refused(format!(
+                    "the cluster {} exists; add `promotion: {{from: {from}}}` to its spec",
+                    self.name
+                )));
+            }
+            if manifests.cluster(from)?.is_none() {
+                return Err(Error::Refused(format!(
+                    "cannot promote from {from}: the manifests have no such cluster"
+                )));
+            }
+        }
         if let Some(cluster) = &self.existing {
             let mut unlisted = options.control_plane.clone();
             unlisted.retain(|name| !listed_machines(&cluster.1).contains(name));
@@ -128,6 +141,9 @@ impl Target {
             if options.login.is_some() || self.credentials.is_some() {
                 source["credentialsRef"] = json!({"name": self.secret()});
             }
+            if let Some(from) = &options.promote_from {
+                source["promotion"] = json!({"from": from, "soakTime": "24h"});
+            }
             manifests.add_cluster(&self.name, source, machines, &options.control_plane)?;
         }
         manifests.add_machines(machines);
@@ -148,6 +164,7 @@ mod tests {
         fs::create_dir(directory.join("manifests")).unwrap();
         let options = Options {
             cluster: None,
+            promote_from: None,
             repository: None,
             login: None,
             add: Vec::new(),

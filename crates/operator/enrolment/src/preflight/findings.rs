@@ -18,6 +18,8 @@ pub(super) struct System {
     /// The devices in the disk layout.
     disks: Vec<String>,
     keys: Option<BTreeMap<String, String>>,
+    #[serde(skip)]
+    pub(super) derivation: String,
 }
 
 /// The result of evaluating a flake output.

@@ -149,7 +149,7 @@ pub async fn check(
     }
     let canal = canal::check(fleet, &flake, &members).await;
     canal.into_iter().for_each(&mut report);
-    systems::check(fleet, &flake, mode, &members, &mut report).await
+    systems::check(fleet, &flake, &cluster.spec, &members, &mut report).await
 }
 
 /// Reports the files that the last commit lacks, from the output of `git status --porcelain --branch`.

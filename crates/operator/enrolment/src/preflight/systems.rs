@@ -6,12 +6,14 @@ use std::path::Path;
 use futures::future::{join, join_all};
 use futures::stream::FuturesOrdered;
 use futures::{FutureExt, StreamExt};
+use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use nico_api::Machine;
 use nico_api::kubernetes_cluster::InstallMode;
 use nico_api::machine::OperatingSystem;
+use nico_api::{KubernetesClusterSpec, Machine};
 use nico_boot::{DECLARED, Facts, settings};
 use nico_cluster_plan::plan::installation::{self, Installation};
+use nico_cluster_plan::plan::support::{self, End};
 use nico_evaluation::{Evaluator, Flake, Request};
 use tokio::sync::Semaphore;
 
@@ -29,7 +31,7 @@ const CONCURRENCY: usize = 16;
 pub(super) async fn check(
     fleet: &Fleet,
     directory: &Path,
-    mode: InstallMode,
+    spec: &KubernetesClusterSpec,
     machines: &[Machine],
     report: &mut impl FnMut(Finding),
 ) -> Result<(), Error> {
@@ -51,7 +53,7 @@ pub(super) async fn check(
     let script = &format!("{}{}", nico_boot::SCRIPT, persistence::script(&paths));
     let mut checks = FuturesOrdered::new();
     for machine in machines {
-        let (name, installation) = (machine.name_any(), installation(mode, machine));
+        let (name, installation) = (machine.name_any(), installation(spec.install_mode, machine));
         let choices = [
             vec![name.clone()],
             vec![format!("minimal-{name}"), "minimal".to_owned()],
@@ -111,6 +113,19 @@ pub(super) async fn check(
     while let Some(findings) = checks.next().await {
         findings.into_iter().for_each(&mut *report);
     }
+    let ends = evaluations.values().flat_map(|it| match it.peek() {
+        Some(Outcome::Evaluated { system, .. }) => End::of_system(&system.derivation),
+        _ => vec![],
+    });
+    let mut ends = support::earliest(ends.collect());
+    ends.retain(|it| {
+        !spec
+            .exempt_from_support_check
+            .contains(&it.support.software)
+    });
+    for (_, warning) in support::warnings(&ends, Timestamp::now()) {
+        report(Finding::Warning(warning));
+    }
     Ok(())
 }
 
@@ -133,10 +148,13 @@ async fn evaluate(
     request.disk_layout = disk_layout;
     match evaluator.evaluate(flake, request).await {
         Ok(evaluated) => match serde_json::from_value::<System>(evaluated.details) {
-            Ok(system) => Outcome::Evaluated {
-                system: Box::new(system),
-                has_layout: disk_layout.then_some(evaluated.disk_layout.is_some()),
-            },
+            Ok(mut system) => {
+                system.derivation = evaluated.derivation;
+                Outcome::Evaluated {
+                    system: Box::new(system),
+                    has_layout: disk_layout.then_some(evaluated.disk_layout.is_some()),
+                }
+            }
             Err(error) => Outcome::Failed(error.to_string()),
         },
         Err(error @ nico_evaluation::Error::DiskLayout(_)) => {

@@ -14,6 +14,8 @@ mod unit_file;
 mod unit_set;
 mod units;
 
+pub(crate) use packages::order;
+
 use nico_api::nixos_configuration::StagedSystem;
 use std::collections::{BTreeMap, BTreeSet};
 

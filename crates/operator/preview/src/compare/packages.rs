@@ -55,7 +55,7 @@ enum Component<'a> {
 }
 
 /// Orders versions as Nix does.
-pub(super) fn order(one: &str, other: &str) -> Ordering {
+pub(crate) fn order(one: &str, other: &str) -> Ordering {
     components(one).cmp(&components(other))
 }
 

@@ -72,6 +72,25 @@ fn revision(cluster: &ClusterPreview, quote: impl Fn(&str) -> String) -> String 
     }
 }
 
+/// The result in one line: the changes, or else the reason why the revision cannot be rolled out.
+#[doc(hidden)]
+pub fn verdict(cluster: &ClusterPreview) -> Result<String, String> {
+    let error = cluster.machines.iter().find_map(|it| {
+        let cause = it
+            .changes
+            .error
+            .as_ref()?
+            .lines()
+            .next()
+            .unwrap_or_default();
+        Some(format!("{} does not evaluate: {cause}", it.name))
+    });
+    match error.or_else(|| cluster.rollout.refusal.clone()) {
+        Some(cause) => Err(cause),
+        None => Ok(summary(cluster)),
+    }
+}
+
 /// Counts the machines for each outcome.
 fn summary(cluster: &ClusterPreview) -> String {
     let count = |holds: &dyn Fn(&MachinePreview) -> bool| {

@@ -119,6 +119,12 @@ pub(crate) fn predict(
         let missing = Vec::from_iter(messages.filter(|it| !waits.contains(it)));
         waits.extend(missing);
     }
+    let removed =
+        (end.rollout.blocked.iter()).find(|it| matches!(it.blocker, Blocker::RemovedApiInUse(_)));
+    rollout.refusal = match &end.rollout.state {
+        State::Refused(cause) => Some(cause.clone()),
+        _ => removed.map(|it| it.blocker.to_string()),
+    };
     if let State::Failed { machine, failure } = &end.rollout.state {
         rollout.blockers.push(failure.describe(machine));
     }

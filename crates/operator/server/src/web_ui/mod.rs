@@ -2,13 +2,14 @@
 //!
 //! - [`state`]: the cache of watched objects; [`login`], [`session`]: authentication and CSRF protection
 //! - [`route`]: maps a path to one of the [`views`], which are built from [`layout`] and [`components`]
-//! - [`revisions`], [`repository`]: what commits contain; [`host`]: a machine's journal and generations
+//! - [`revisions`], [`repository`]: what commits contain; [`branches`]: their previews; [`host`]: a machine's journal and generations
 //! - [`live`]: server-sent events; [`actions`], [`accept`], [`approval`]: form handlers; [`draft`]: their fields; [`error`]: error pages
 //! - [`creation`]: the first repository; [`removal`]: the removal of a machine; [`push`]: their writes to Git
 
 mod accept;
 mod actions;
 mod approval;
+mod branches;
 mod components;
 mod creation;
 mod draft;
@@ -69,6 +70,7 @@ pub(crate) fn router(
     };
     let logo = async || ([(header::CONTENT_TYPE, "image/svg+xml")], layout::LOGO);
     let ui = Arc::new(WebUi::watch(client, settings, access, status, tasks));
+    tasks.spawn(branches::run(ui.clone()));
     Router::new()
         .route("/", get(async || Redirect::to("/ui/")))
         .route("/ui/live.js", get(script))

@@ -35,6 +35,8 @@ pub(super) struct Details {
     lost: HashSet<String>,
     /// The latest comparison, and the commit that it compared with the running systems.
     pub(super) comparison: Option<(String, Comparison)>,
+    /// The previews of branches, by their commit, each with the time at which it has ended.
+    pub(super) previews: HashMap<String, (Instant, Comparison)>,
 }
 
 /// The result of `nico plan --ref`.
@@ -45,7 +47,7 @@ pub(super) enum Comparison {
     Failed(String),
 }
 
-fn key(cluster: &KubernetesCluster) -> Key {
+pub(super) fn key(cluster: &KubernetesCluster) -> Key {
     (cluster.namespace().unwrap_or_default(), cluster.name_any())
 }
 
@@ -108,7 +110,6 @@ pub(super) fn compare(ui: &Arc<WebUi>, cluster: &KubernetesCluster) -> Result<()
     let commit = desired
         .ok_or_else(|| refused("the cluster has no commit yet"))?
         .clone();
-    let (namespace, name) = key(cluster);
     let is_started = ui.revisions.send_if_modified(|revisions| {
         let is_running = |it: &Details| matches!(it.comparison, Some((_, Comparison::Running)));
         let is_free = !revisions.0.values().any(is_running);
@@ -123,22 +124,31 @@ pub(super) fn compare(ui: &Arc<WebUi>, cluster: &KubernetesCluster) -> Result<()
             "another comparison is running; try again when it has finished",
         ));
     }
+    let (ui, key) = (ui.clone(), key(cluster));
+    tokio::spawn(async move {
+        let comparison = preview(&ui, &key, &commit).await;
+        ui.revisions
+            .send_modify(|it| it.0.entry(key).or_default().comparison = Some((commit, comparison)));
+    });
+    Ok(())
+}
+
+/// Previews a commit. Dropping the future ends the evaluation.
+pub(super) async fn preview(ui: &WebUi, (namespace, name): &Key, commit: &str) -> Comparison {
     let request = Request {
-        target: Target::Reference(commit.clone()),
-        namespace: Some(namespace),
-        cluster: Some(name),
+        target: Target::Reference(commit.to_owned()),
+        namespace: Some(namespace.clone()),
+        cluster: Some(name.clone()),
         manifests: "manifests".to_owned(),
         settings: ui.settings.clone(),
     };
-    let (ui, key, client) = (ui.clone(), key(cluster), ui.client.clone());
     let (mut sender, receiver) = tokio::sync::oneshot::channel();
-    let runtime = tokio::runtime::Handle::current();
+    let (runtime, client) = (tokio::runtime::Handle::current(), ui.client.clone());
     // A preview is not `Send`. It ends when the receiver is dropped, so it does not delay a shutdown.
     tokio::task::spawn_blocking(move || {
-        let ignore_progress = |_: &str| {};
         let result = runtime.block_on(async {
             tokio::select! {
-                result = nico_preview::preview(&client, &request, &ignore_progress) => Some(result.map_err(|it| chain(&it))),
+                result = nico_preview::preview_in_background(&client, &request) => Some(result.map_err(|it| chain(&it))),
                 () = sender.closed() => None,
             }
         });
@@ -146,18 +156,13 @@ pub(super) fn compare(ui: &Arc<WebUi>, cluster: &KubernetesCluster) -> Result<()
             sender.send(result).ok();
         }
     });
-    tokio::spawn(async move {
-        let result = receiver
-            .await
-            .unwrap_or_else(|_| Err("the comparison was interrupted".to_owned()));
-        let comparison = match result {
-            Ok(preview) => Comparison::Done(Arc::new(
-                preview.clusters.into_iter().next().unwrap_or_default(),
-            )),
-            Err(error) => Comparison::Failed(error),
-        };
-        ui.revisions
-            .send_modify(|it| it.0.entry(key).or_default().comparison = Some((commit, comparison)));
-    });
-    Ok(())
+    match receiver
+        .await
+        .unwrap_or_else(|_| Err("the comparison was interrupted".to_owned()))
+    {
+        Ok(preview) => Comparison::Done(Arc::new(
+            preview.clusters.into_iter().next().unwrap_or_default(),
+        )),
+        Err(error) => Comparison::Failed(error),
+    }
 }

@@ -261,6 +261,7 @@ async fn cluster(
             Some(cluster.rollout())
         }
         ["history"] => Some(cluster.history()),
+        ["previews", commit] => Some(cluster.preview(commit)),
         ["backups"] => {
             let api: Api<EtcdBackup> = Api::namespaced(ui.client.clone(), namespace);
             let mut all = api.list(&ListParams::default()).await?.items;

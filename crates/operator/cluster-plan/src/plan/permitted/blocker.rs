@@ -126,6 +126,8 @@ pub enum Blocker {
     #[error("NICO runs on it; {MOVE_ADVICE}")]
     OwnHost,
     #[error("{0}")]
+    RemovedApiInUse(String),
+    #[error("{0}")]
     SettingNotApproved(String),
     #[error("{0}")]
     OutsideWindow(String),
@@ -245,6 +247,7 @@ impl Blocker {
             Self::VersionSkew(_) => Reason::VersionSkew,
             Self::RemovalNotApproved(_) => Reason::RemovalNotApproved,
             Self::OwnHost => Reason::OwnHost,
+            Self::RemovedApiInUse(_) => Reason::RemovedApiInUse,
             Self::SettingNotApproved(_) => Reason::SettingNotApproved,
             Self::Remediation(_) | Self::PowerControl(_) => Reason::RemediationStopped,
             Self::BackupFirst(_) => Reason::BackupFirst,

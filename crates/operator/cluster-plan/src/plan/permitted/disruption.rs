@@ -180,6 +180,12 @@ impl<'a> Disruption<'a> {
         backup.map(|it| Blocker::BackupFirst(it.to_owned()))
     }
 
+    fn removed_apis(self, cluster: &ClusterState<'_>) -> Option<Blocker> {
+        self.begins(cluster)
+            .filter(|_| matches!(self, Self::Update(_)))?;
+        super::removed_apis::blocker(cluster.input)
+    }
+
     /// Blocks a change that begins with a drain, while a workload has not recovered from an earlier one.
     fn workloads(self, cluster: &ClusterState<'_>) -> Option<Blocker> {
         let machine = self.begins(cluster)?;
@@ -359,7 +365,11 @@ pub(crate) fn check(
         );
     }
     if blockers.is_empty() {
-        blockers.extend(disruption.workloads(cluster));
+        blockers.extend(
+            disruption
+                .removed_apis(cluster)
+                .or_else(|| disruption.workloads(cluster)),
+        );
     }
     // These come last, so that the backup and the results of the gates are recent, and no Job runs in vain.
     if blockers.is_empty() {

@@ -56,6 +56,7 @@ pub(crate) fn requeue_after(
         | BlockerReason::RecordUnreadable
         | BlockerReason::SettingNotApproved
         | BlockerReason::TaintNotApproved
+        | BlockerReason::RemovedApiInUse
         | BlockerReason::OutsideWindow
         | BlockerReason::WorkloadUnavailable
         | BlockerReason::GateClosed => false,

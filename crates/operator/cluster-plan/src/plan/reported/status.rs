@@ -4,6 +4,7 @@
 //! - [`machines`]: the selected machines and their Nodes; [`kubeconfig`]: the published kubeconfig
 //! - [`rollout`]: the progress of a rollout; [`history`]: the deployed commits
 //! - [`secrets`]: the exposure of secrets; [`certificates`]: their expiry
+//! - [`support`]: the end of life of the software; [`soak`]: how long it has been healthy
 //! - [`control_plane`]: distribution, API servers and etcd; [`pod_tests`]: whether Pods can run
 
 mod certificates;
@@ -16,6 +17,8 @@ mod overall;
 mod pod_tests;
 mod rollout;
 mod secrets;
+mod soak;
+mod support;
 
 use std::collections::BTreeMap;
 
@@ -157,6 +160,14 @@ pub fn of(
         }
         None => condition::remove(&mut status.conditions, kind::CERTIFICATES_VALID),
     }
+    report.set_support(&mut status);
+    report.set_soak(&mut status);
+    let kept = || {
+        last_status(observed)
+            .promotion
+            .filter(|_| observed.cluster.spec.promotion.is_some())
+    };
+    status.promotion = observed.promotion.clone().or_else(kept);
     status.last_backup = backups::last(observed);
     status.restore =
         (observed.restore.as_ref()).map(|it| restore::progress(&assessment.members, it));
@@ -235,6 +246,7 @@ pub(crate) fn while_stopped(
         disturbed_workloads: vec![],
         api_servers: vec![],
         etcd: None,
+        healthy_since: None,
         last_backup: backups::last(observed),
         conditions: with_conditions(observed, now, states),
         ..last
@@ -333,6 +345,13 @@ impl Report<'_> {
                     false,
                     Reason::GitFailed,
                     format!("cannot tell whether commit {to} changes a system: {cause}"),
+                )
+            }
+            Source::Resolved { repository, commit } if self.observed.promotion.is_some() => {
+                ConditionState::new(
+                    true,
+                    Reason::Resolved,
+                    format!("commit {commit} of {repository} is promoted"),
                 )
             }
             Source::Resolved { repository, commit } => {

@@ -211,6 +211,7 @@ fn notice(subject: &Subject<'_>, concern: &Concern, of_machines: &[Notice]) -> O
             | Reason::KubeconfigNotFound
             | Reason::KubeconfigNotProven
             | Reason::NodesNotReady
+            | Reason::NotPromoted
             | Reason::OutsideWindow
             | Reason::Paused
             | Reason::RemovalNotApproved

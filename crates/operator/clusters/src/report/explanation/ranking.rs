@@ -71,6 +71,7 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
     notices.extend(super::remediation::notices(subject));
     notices.extend(super::refusals::notices(subject));
     notices.extend(waits::notices(subject));
+    super::promotion::add(subject, &mut notices);
     notices.sort_by_key(|it| (Harm::of(it), Reverse(it.level)));
     for commit in notices.iter_mut().filter_map(|it| it.commit.as_mut()) {
         *commit = subject.report.origin_of(commit).to_owned();

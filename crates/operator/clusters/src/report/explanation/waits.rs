@@ -15,6 +15,7 @@ pub(super) fn explains(blocker: &BlockerStatus) -> bool {
         Some(
             BlockerReason::OutsideWindow
                 | BlockerReason::GateClosed
+                | BlockerReason::RemovedApiInUse
                 | BlockerReason::WorkloadUnavailable
         )
     ) || blocker.awaits == Some(Awaited::SoakTime)
@@ -106,6 +107,12 @@ fn of_blocker(subject: &Subject<'_>, blocker: &BlockerStatus) -> Option<Notice> 
             Level::Info,
             "is waiting",
             format!("Wait, or begin now with {}.", command("")),
+        )
+    } else if blocker.reason == BlockerReason::RemovedApiInUse.as_str() {
+        (
+            Level::Warning,
+            "would remove an API",
+            "Update the clients, or delete the objects. An API server remembers a request until it restarts, so then allow the version.".to_owned(),
         )
     } else if blocker.reason == BlockerReason::WorkloadUnavailable.as_str() {
         (

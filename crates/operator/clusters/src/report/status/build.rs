@@ -8,7 +8,7 @@ use nico_api::kubernetes_cluster::{KubernetesClusterStatus, Phase, conditions as
 use nico_api::reason::ClusterReason;
 use nico_api::{GitSync, KubernetesCluster, condition};
 
-use crate::report::{activity, machine_state, nixpkgs};
+use crate::report::{activity, machine_state};
 use crate::role::Role;
 
 use crate::report::explanation::Subject;
@@ -71,6 +71,7 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster, now: Timestamp) 
         desired_commit: status.history.first().map(|it| it.commit.clone()),
         rollout: status.rollout.clone().filter(|_| is_rolling_out(&status)),
         rollback: status.rollback.clone(),
+        promotion: status.promotion.as_deref().cloned(),
         restart: status.restart.clone(),
         certificate: status.certificate.clone(),
         blockers: status.blockers.clone(),
@@ -101,11 +102,6 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster, now: Timestamp) 
                 message,
             }
         });
-    let systems = inputs
-        .configurations
-        .values()
-        .filter_map(|it| it.status.as_ref()?.system_path.as_deref());
-    report.warnings.extend(nixpkgs::warning(systems, now));
     let target = report.target().unwrap_or_default();
     let lanes = report.machines().map(|machine| {
         let configuration = inputs.configurations.get(&*machine.name);
@@ -125,7 +121,7 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster, now: Timestamp) 
 /// The messages of the conditions that need attention although the cluster works.
 fn warnings(status: &KubernetesClusterStatus) -> Vec<String> {
     let is_warning = |condition: &&Condition| match condition.type_.as_str() {
-        kind::SECRETS_PROTECTED | kind::BACKED_UP => condition.status == "False",
+        kind::SECRETS_PROTECTED | kind::SUPPORTED | kind::BACKED_UP => condition.status == "False",
         kind::KUBECONFIG_AVAILABLE => condition.reason == ClusterReason::KubeconfigEnding.as_str(),
         _ => false,
     };
@@ -157,7 +153,9 @@ fn concerns(status: &KubernetesClusterStatus) -> Vec<Concern> {
     };
     let is_healthy = |condition: &Condition| match condition.type_.as_str() {
         kind::PAUSED => condition.status == "False",
-        kind::SECRETS_PROTECTED | kind::BACKED_UP | kind::CERTIFICATES_VALID => true,
+        kind::SECRETS_PROTECTED | kind::SUPPORTED | kind::BACKED_UP | kind::CERTIFICATES_VALID => {
+            true
+        }
         kind::ETCD_HEALTHY => condition.status != "False",
         kind::ROLLING_OUT => !is_rolling_out(status),
         _ => condition.status == "True",

@@ -17,6 +17,7 @@ mod netboot;
 mod overview;
 mod packages;
 mod pending;
+mod previews;
 mod rollout;
 mod setup;
 mod stop;

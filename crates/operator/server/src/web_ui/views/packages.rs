@@ -48,7 +48,7 @@ impl Cluster<'_> {
         card("Changes", &form, &body)
     }
 
-    fn changes(&self, preview: &ClusterPreview) -> Markup {
+    pub(super) fn changes(&self, preview: &ClusterPreview) -> Markup {
         let mut packages: Vec<(&PackageChange, usize)> = vec![];
         let (mut units, mut files) = (BTreeSet::new(), BTreeSet::new());
         for changes in preview.machines.iter().map(|it| &it.changes) {

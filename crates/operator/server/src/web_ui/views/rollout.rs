@@ -27,7 +27,7 @@ impl Cluster<'_> {
             div.stack { (self.problems()) }
             div.stack { @if let Some(stop) = self.object.stop() { (self.stop(&stop)) } @else { (self.hero()) } }
             div.stack { (self.lanes_table()) }
-            div.stack { (self.leaving()) (self.packages()) }
+            div.stack { (self.leaving()) (self.packages()) (self.previews()) }
         };
         self.view("", &body)
     }

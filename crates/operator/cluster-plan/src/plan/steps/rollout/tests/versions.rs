@@ -172,3 +172,40 @@ fn only_a_new_version_on_a_serving_control_plane_node_waits_for_a_backup() {
         assert_eq!(case.moves().is_empty(), waits, "{line} {version}");
     }
 }
+
+#[test]
+fn a_removed_api_holds_only_a_minor_upgrade_that_has_not_begun() {
+    for (running, staged, setting, waits) in [
+        (["1.31.0", "1.31.0"], "1.32.1", "check", true),
+        (["1.31.0", "1.31.0"], "1.32.1", "1.33", true),
+        (["1.31.0", "1.31.0"], "1.32.1", "1.32", false),
+        (["1.31.0", "1.31.0"], "1.32.1", "off", false),
+        (["1.31.0", "1.31.0"], "1.31.1", "check", false),
+        (["1.31.0", "1.32.1"], "1.32.1", "check", false),
+    ] {
+        let mut case = Case::of(&[
+            "cp-01 staged ready",
+            "cp-02 staged ready",
+            "cp-03 staged ready",
+        ]);
+        (
+            case.strategy.check_removed_apis,
+            case.strategy.allow_version,
+        ) = (setting != "off", Some(setting.to_owned()));
+        case.view().removed_apis = vec!["a client has requested a.io/v1beta1 bs".to_owned()];
+        for (machine, version) in case.members.iter_mut().zip(running.iter().cycle()) {
+            machine.configuration = member(&format!("cp-01 - {staged}")).configuration;
+            machine.observed_node.as_mut().unwrap().kubelet_version = Some((*version).to_owned());
+        }
+        assert_eq!(
+            case.reasons().contains(&BlockerReason::RemovedApiInUse),
+            waits,
+            "{running:?} {staged} {setting}"
+        );
+        assert_eq!(
+            case.moves().is_empty(),
+            waits,
+            "{running:?} {staged} {setting}"
+        );
+    }
+}
