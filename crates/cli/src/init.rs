@@ -14,7 +14,7 @@ use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use nico_api::names::{GitUrl, MachineName};
 use nico_enrolment::init::{
-    self, Ask, Distribution, EndpointChoice, NewMachine, Options, Outcome, Upgrade,
+    self, Ask, Distribution, Encryption, EndpointChoice, NewMachine, Options, Outcome, Upgrade,
 };
 use nico_enrolment::preflight::{self, Finding, Source};
 use nico_enrolment::{Fleet, erasure};
@@ -33,7 +33,8 @@ pub(crate) use login::TOKEN_VARIABLE;
 pub(crate) use sync::sync_of;
 
 /// The options that create or extend a repository.
-const CREATION_OPTIONS: [&str; 17] = [
+const CREATION_OPTIONS: [&str; 18] = [
+    "encrypt_disks",
     "promote_from",
     "nixpkgs",
     "disko",
@@ -94,6 +95,9 @@ pub(crate) struct Arguments {
     /// Kubernetes distribution of a new repository. Defaults to k3s. An existing repository keeps its distribution.
     #[arg(long, value_name = "NAME", value_parser = distribution_name())]
     distribution: Option<Distribution>,
+    /// Encrypt the disks that NICO installs. Each machine unlocks its own with its TPM, or with any of these Tang servers.
+    #[arg(long, value_name = "tpm|tang=URL,...")]
+    encrypt_disks: Option<Encryption>,
     /// Machines to use as control plane nodes. Defaults to those labeled `role=control-plane`, or else, in a new
     /// cluster, the first three.
     #[arg(long, value_name = "MACHINE", value_delimiter = ',')]
@@ -196,6 +200,7 @@ async fn create(arguments: Arguments) -> anyhow::Result<()> {
     let options = Options {
         cluster: arguments.cluster,
         promote_from: arguments.promote_from,
+        encryption: arguments.encrypt_disks,
         login: arguments.login.read(arguments.repository.as_ref())?,
         repository: arguments.repository,
         add: arguments.add,

@@ -57,6 +57,10 @@ enum Command {
     ///
     /// Reads from the machine's disks for ten seconds.
     Blink(remote::Target),
+    /// Print the recovery passphrase of a machine's encrypted disk.
+    ///
+    /// Needs the right to read Secrets. The passphrase outlives the Machine.
+    DiskKey(remote::Target),
     /// Print the public SSH key that NICO uses for added machines.
     Key(Connection),
     RotateKey(crate::rotate_key::Arguments),
@@ -120,6 +124,13 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
                 "Blinking the disk activity light of {machine} for ten seconds."
             ));
             fleet.blink(machine.as_str()).await?;
+        }
+        Some(Command::DiskKey(remote::Target {
+            machine,
+            connection,
+        })) => {
+            let passphrase = connection.fleet().await?.disk_key(machine.as_str()).await?;
+            Screen::new().write(&format!("{passphrase}\n"))?;
         }
         Some(Command::RotateKey(arguments)) => return crate::rotate_key::run(arguments).await,
         Some(Command::Key(connection)) => {

@@ -1,9 +1,10 @@
 #!/bin/bash
-# Builds disk.img in the current directory: a host that boots like NixOS, from Debian 13's kernel, systemd, sshd and Nix.
+# Builds disk.img in the current directory: a host that boots like NixOS, from Debian 13's kernel, systemd, sshd and Nix. With a
+# passphrase, its root is a LUKS volume, and its initrd has Clevis.
 #
-# usage: image.sh PACKAGES grub-bios|grub-uefi|systemd-boot PUBLIC-KEY
+# usage: image.sh PACKAGES grub-bios|grub-uefi|systemd-boot PUBLIC-KEY [PASSPHRASE-FILE]
 set -euo pipefail
-here=$(dirname "$(realpath "$0")") packages=$1 loader=$2 PATH=$PATH:/usr/sbin
+here=$(dirname "$(realpath "$0")") packages=$1 loader=$2 passphrase=${4-} PATH=$PATH:/usr/sbin
 
 inside() {
     env -i PATH=/usr/sbin:/usr/bin HOME=/root unshare --net --mount \
@@ -16,6 +17,7 @@ mkdir -p root/{boot/EFI/BOOT,vm,root/.ssh,etc/nix,var/log/journal}
 cp "$here"/{install,system}.sh root/vm
 cp "$packages"/boot/vmlinuz-* root/vm/kernel
 modules=(watchdog i6300esb efivarfs virtio_blk fat vfat nls_cp437 nls_ascii failover net_failover dimlib virtio_net)
+[ -z "$passphrase" ] || modules+=(dm-mod dm-crypt xts)
 mkdir -p initrd/modules
 for index in "${!modules[@]}"; do
     find "$packages/usr/lib/modules" -name "${modules[index]}.ko.xz" \
@@ -40,7 +42,7 @@ printf '%s\n' '[Unit]' 'Wants=sshd.service systemd-journald.service systemd-jour
 cat >root/etc/systemd/system/sshd.service <<'END'
 [Service]
 RuntimeDirectory=sshd
-ExecStartPre=sh -ec 'mount -t vfat /dev/vda1 /boot; ip address add 192.0.2.2/24 dev eth0; ip link set eth0 up'
+ExecStartPre=sh -ec 'mount -t vfat /dev/vda1 /boot; ip address replace 192.0.2.2/24 dev eth0; ip link set eth0 up'
 ExecStart=/usr/sbin/sshd -D
 END
 
@@ -48,10 +50,16 @@ END
 units=initrd/usr/lib/systemd/system
 mkdir -p $units/initrd.target.requires initrd/{etc,sysroot,usr/bin,usr/lib64}
 ln -s usr/{bin,lib,lib64} initrd
-for binary in /usr/lib/systemd/{systemd{,-executor,-shutdown},system-generators/systemd-debug-generator} /usr/bin/{systemctl,busybox}; do
-    for file in "$binary" $(inside ldd "$binary" | grep -o '/[^ ]*'); do install -D "root$file" "initrd$file"; done
+binaries=(root/usr/lib/systemd/{systemd{,-executor,-shutdown},system-generators/systemd-debug-generator} root/usr/bin/{systemctl,busybox})
+[ -z "$passphrase" ] || binaries+=(
+    root/usr/bin/{bash,clevis*,curl,jose,systemd-cryptsetup,systemd-tty-ask-password-agent,tpm2,tpm2_{createprimary,flushcontext,load,unseal}}
+    root/usr/sbin/cryptsetup root/usr/libexec/clevis-luks-askpass root/usr/lib/systemd/systemd-reply-password
+    root/usr/lib/*/lib{gcc_s.so.1,tss2-tcti-device.so.0}
+)
+for file in $(inside ldd "${binaries[@]#root}" 2>/dev/null | grep -o '/[^ :]*' | sort -u) "${binaries[@]#root}"; do
+    if [[ $file = */tpm2_* ]]; then ln -sf tpm2 "initrd$file"; else install -D "root$file" "initrd$file"; fi
 done
-ln -s busybox initrd/usr/bin/sh
+for name in $(inside busybox --list); do [ -e "initrd/usr/bin/$name" ] || ln -s busybox "initrd/usr/bin/$name"; done
 ln -s usr/lib/systemd/systemd initrd/init
 cp root/etc/os-release initrd/etc/initrd-release
 cp root/usr/lib/systemd/system/{initrd*.target,initrd-{cleanup,switch-root}.service,{basic,sysinit,emergency}.target} $units
@@ -85,5 +93,15 @@ printf '%s\n' '1M,127M,ef,*' 128M,,83 | sfdisk --quiet disk.img
 mformat -i disk.img@@1M -T $((127 * 2048)) ::
 mcopy -s -i disk.img@@1M root/boot/* ::
 rm -r root/boot/*
-mke2fs -qF -t ext4 -O ^metadata_csum -E offset=$((128 << 20)) -d root disk.img 1900M
+if [ -z "$passphrase" ]; then
+    mke2fs -qF -t ext4 -O ^metadata_csum -E offset=$((128 << 20)) -d root disk.img 1900M
+else
+    # This needs no device mapper.
+    mke2fs -qF -t ext4 -O ^metadata_csum -d root root.img 600M
+    truncate --size +32M root.img
+    cryptsetup reencrypt --batch-mode --encrypt --reduce-device-size 32M --resilience none --disable-locks \
+        --pbkdf pbkdf2 --pbkdf-force-iterations 1000 --key-file "$passphrase" root.img
+    dd if=root.img of=disk.img bs=1M seek=128 conv=notrunc status=none
+    rm root.img
+fi
 rm -r root initrd

@@ -16,7 +16,17 @@ for parameter in $parameters; do
 done
 [ "$1" = root ] || busybox sleep 1d
 for module in /modules/*; do busybox insmod "$module" || true; done
-busybox mount -t ext4 /dev/vda2 /sysroot
+root=/dev/vda2
+if [ -e /usr/sbin/cryptsetup ]; then
+  mkdir -p /tmp /run/cryptsetup
+  if ip link set eth0 up; then ip address add 192.0.2.2/24 dev eth0; fi
+  # As on NixOS, Clevis answers the prompt that a person would see.
+  systemd-tty-ask-password-agent --watch --console=/dev/console </dev/console >/dev/console &
+  while sleep 1; do /usr/libexec/clevis-luks-askpass -l || true; done 2>/dev/console &
+  DM_DISABLE_UDEV=1 systemd-cryptsetup attach root $root none tries=0
+  root=/dev/mapper/root
+fi
+busybox mount -t ext4 $root /sysroot
 for link in booted current; do busybox ln -s "${system%/init}" "/run/$link-system"; done
 busybox rm -f /run/systemd/ask-password/ask.vm
 systemctl --no-block start initrd-cleanup.service

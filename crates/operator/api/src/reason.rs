@@ -263,6 +263,7 @@ reasons! {
         RemovalNotApproved = "The cluster has `deletionProtection`, and the removal waits for `nico approve`.",
         OwnHost = "NICO runs on the machine, so its removal waits for `nico server move`.",
         RemovedApiInUse = "The new version of Kubernetes removes an API that the cluster uses.",
+        DiskUnlockFailed = "The machine would reboot, and cannot unlock its encrypted disk at present.",
         OutsideWindow = "None of the windows in `rollout.schedule` is open.",
         GateCheck = "One of `rollout.gates` is being checked, or `rollout.soakTime` has not passed yet.",
         GateClosed = "One of `rollout.gates` is closed.",
@@ -308,6 +309,7 @@ impl BlockerReason {
             | Self::RemovalNotApproved
             | Self::OwnHost
             | Self::RemovedApiInUse
+            | Self::DiskUnlockFailed
             | Self::SettingNotApproved
             | Self::TaintNotApproved
             | Self::OutsideWindow

@@ -150,6 +150,7 @@ impl World {
                 is_deleted_indirectly: false,
                 promotion: None,
                 soak_seconds: vec![],
+                unlock_problems: BTreeMap::new(),
                 surveys: BTreeMap::new(),
                 other_clusters: vec![],
                 deleted_clusters: std::collections::BTreeSet::new(),

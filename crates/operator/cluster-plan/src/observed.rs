@@ -69,6 +69,9 @@ pub struct Observed {
     /// The decision by which `source` has a promoted commit.
     #[doc(hidden)]
     pub promotion: Option<Box<nico_api::kubernetes_cluster::PromotionStatus>>,
+    /// The causes for which [hosts](crate::plan::queries::unlocks_to_test) cannot unlock their disks.
+    #[doc(hidden)]
+    pub unlock_problems: BTreeMap<MachineName, String>,
     /// The soak times of the clusters that follow this one.
     #[doc(hidden)]
     pub soak_seconds: Vec<i64>,

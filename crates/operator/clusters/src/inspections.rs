@@ -9,9 +9,11 @@ use k8s_openapi::jiff::Timestamp;
 use nico_api::Machine;
 use nico_api::machine_operation::OperationType::{DefragmentEtcd, Join};
 use nico_api::names::MachineName;
+use nico_boot::encryption;
 use nico_distribution::{EarlierCluster, Inspection, script};
 use nico_runtime::causes::chain;
 use nico_runtime::clock;
+use nico_terminal::text::{abridge, printable};
 
 use crate::kubeconfig::{Hosts, Script};
 use crate::observed::Observed;
@@ -25,6 +27,9 @@ const FAILURE_THRESHOLD: Duration = Duration::from_secs(30);
 
 /// Time for which the inspection of a worker is reused. A cluster may have hundreds of workers.
 const MAX_WORKER_AGE: Duration = Duration::from_secs(15);
+
+/// Time for which the test of a host's disks is reused. The host repeats it just before its reboot.
+const MAX_UNLOCK_AGE: Duration = Duration::from_mins(1);
 
 static INSPECT: LazyLock<String> = LazyLock::new(script::inspect);
 static SURVEY: LazyLock<String> = LazyLock::new(script::read_earlier_cluster);
@@ -101,6 +106,8 @@ impl Entry {
 struct Caches {
     control_plane: Cache,
     workers: Cache,
+    /// The time of each test of the disks, and its output, which is empty after a success.
+    unlocks: BTreeMap<MachineName, (Instant, String)>,
 }
 
 /// The latest inspections of each cluster's hosts, by the cluster's UID.
@@ -171,6 +178,33 @@ impl Inspections {
         observed.worker_inspections = responses.collect();
     }
 
+    /// Adds to a snapshot which hosts cannot unlock their disks.
+    pub(crate) async fn add_unlocks_to(
+        &self,
+        observed: &mut Observed,
+        hosts: &dyn Hosts,
+        now: Timestamp,
+    ) {
+        let cached = &self.with(observed.uid(), |it| std::mem::take(&mut it.unlocks));
+        let machines = &observed.machines;
+        let tests = queries::unlocks_to_test(observed, now)
+            .into_iter()
+            .map(|name| async move {
+                let result = match cached.get(&name) {
+                    Some(result) if clock::since(result.0) < MAX_UNLOCK_AGE => result.clone(),
+                    _ => {
+                        let problem = test_unlock(hosts, &machines[&name]).await;
+                        (clock::instant(), problem)
+                    }
+                };
+                (name, result)
+            });
+        let results = BTreeMap::from_iter(futures::future::join_all(tests).await);
+        self.with(observed.uid(), |it| it.unlocks.clone_from(&results));
+        let problems = results.into_iter().map(|(name, it)| (name, it.1));
+        observed.unlock_problems = problems.filter(|it| !it.1.is_empty()).collect();
+    }
+
     /// Expires the successful inspections from before `time`. Returns whether there were any.
     pub fn expire(&self, uid: &str, time: Instant) -> bool {
         let mut clusters = self.lock();
@@ -212,6 +246,23 @@ pub(crate) async fn survey(observed: &mut Observed, hosts: &dyn Hosts) {
             (name, output.map(|it| EarlierCluster::parse(&it)))
         });
     observed.surveys = BTreeMap::from_iter(futures::future::join_all(surveys).await);
+}
+
+async fn test_unlock(hosts: &dyn Hosts, machine: &Machine) -> String {
+    match hosts
+        .run_slow(machine, Script(&encryption::test_script()))
+        .await
+    {
+        Ok(output) if output.success() => abridge(
+            printable(String::from_utf8_lossy(&output.stdout).trim()),
+            300,
+        ),
+        Ok(output) => format!(
+            "the test of its encrypted disks exited with code {}",
+            output.status
+        ),
+        Err(error) => format!("cannot test its encrypted disks: {}", chain(&error)),
+    }
 }
 
 async fn inspect(hosts: &dyn Hosts, machine: &Machine) -> Outcome {

@@ -187,6 +187,7 @@ impl Observer {
             is_deleted_indirectly,
             promotion: None,
             soak_seconds: vec![],
+            unlock_problems: BTreeMap::new(),
             surveys: BTreeMap::new(),
             orphans,
             misowned_secrets,
@@ -288,6 +289,13 @@ impl Observer {
                 .await
                 .unwrap_or_default();
             Box::pin(self.check_upgrade(&mut observed, kubeconfig.as_ref(), now)).await;
+            if let Some(hosts) = &self.hosts {
+                Box::pin(
+                    self.inspections
+                        .add_unlocks_to(&mut observed, hosts.as_ref(), now),
+                )
+                .await;
+            }
         }
         Ok(Some(observed))
     }

@@ -159,6 +159,18 @@ impl<'a> Facts<'a> {
         self.text("nixos.attendedBoot")
     }
 
+    /// Returns whether the host has encrypted disks, and unlocks all of them with Clevis or its TPM.
+    #[doc(hidden)]
+    pub fn unlocks_itself(self) -> bool {
+        self.text("nixos.diskUnlock") == Some("automatic")
+    }
+
+    /// Returns whether the host has a TPM 2.0.
+    #[doc(hidden)]
+    pub fn has_tpm(self) -> bool {
+        self.text("security.tpm") == Some("2.0")
+    }
+
     /// Returns the state of the host's trial boot.
     pub fn trial(self) -> Option<TrialState> {
         TrialState::parse(self.text("nixos.trial")?)

@@ -86,6 +86,22 @@ pub fn is_rollout_in_progress(observed: &Observed, now: Timestamp) -> bool {
             .any(|(_, view)| view.operations.iter().copied().any(is_open))
 }
 
+/// The hosts that unlock their disks by themselves, while a change may reboot one of them.
+#[doc(hidden)]
+pub fn unlocks_to_test(observed: &Observed, now: Timestamp) -> Vec<MachineName> {
+    let is_tested = |name: &&MachineName| {
+        let machine = &observed.machines[*name];
+        machine.facts().unlocks_itself()
+            && machine.is_discoverable()
+            && observed.configuration_of(name).is_some()
+    };
+    let hosts = Vec::from_iter(observed.machines.keys().filter(is_tested).cloned());
+    match hosts.is_empty() || is_rollout_in_progress(observed, now) {
+        true => hosts,
+        false => vec![],
+    }
+}
+
 /// Whether a machine of a protected cluster is leaving, or no longer matches its selector.
 pub fn may_need_approval(observed: &Observed) -> bool {
     observed.cluster.spec.deletion_protection && {

@@ -270,6 +270,8 @@ pub(crate) enum Event {
     /// A host stops, while its plug stays on.
     Freeze(usize),
     RunNicoOn(usize),
+    /// Tang, with which all hosts unlock their disks from now on, is up or down.
+    Tang(bool),
     Stop(usize),
     Start(usize),
     CancelStop(usize),

@@ -5,7 +5,7 @@
 //! - [`history`]: the deployed commits and rollbacks
 //! - [`control_planes`]: the etcd leader, learners and alarms
 //! - [`hosts`]: drift, pauses, machine IDs, reinstalled hosts and duplicate Machines
-//! - [`joins`]: joins with credentials
+//! - [`joins`]: joins with credentials; [`encryption`]: disks that need Tang
 //! - [`departures`]: leaving machines; [`own_host`]: the node on which NICO runs
 //! - [`workers`]: budgets, waves and groups; [`domains`]: failure domains
 //! - [`pods`]: drains; [`nodes`]: labels and taints; [`watch`]: nodes that fail after their update
@@ -16,6 +16,7 @@
 mod control_planes;
 mod departures;
 mod domains;
+mod encryption;
 mod final_state;
 mod history;
 mod hosts;
@@ -234,6 +235,7 @@ pub(crate) fn of_plan(
     hosts::of_plan(world, number, observed, plan)?;
     world.check_promotion()?;
     own_host::of_plan(world, number, observed, plan)?;
+    encryption::of_plan(world, number, observed, plan)?;
     departures::of_plan(world, number, observed, plan)?;
     progress::of_plan(world, number, observed, plan)?;
     control_planes::of_plan(world, number, observed, plan)?;

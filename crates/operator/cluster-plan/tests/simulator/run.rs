@@ -158,6 +158,10 @@ impl Script {
             events.splice(..0, [Event::UseDefaults].into_iter().chain(groups));
             setup.clusters.iter_mut().for_each(Shape::use_defaults);
         }
+        if seed % 16 == 2 {
+            let middle = events.len() / 2;
+            events.splice(middle..middle, [Event::Tang(false), Event::Probe]);
+        }
         if seed % 3 == 1 {
             events.splice(..0, [Event::RunNicoOn(seed as usize / 3 % 6), Event::Probe]);
         }

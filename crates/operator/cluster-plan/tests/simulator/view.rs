@@ -89,6 +89,11 @@ impl World {
                 };
                 view.gates.insert("workload".to_owned(), result);
             }
+            if self.is_tang_up == Some(false) {
+                let hosts = queries::unlocks_to_test(&observed, at(self.now)).into_iter();
+                observed.unlock_problems =
+                    hosts.map(|it| (it, "Tang is down".to_owned())).collect();
+            }
             let workers = queries::workers_to_inspect(&observed, at(self.now)).into_iter();
             let responses = workers.filter_map(|it| Some((it.clone(), self.inspect(&it).ok()?)));
             observed.worker_inspections = responses.collect();
@@ -200,6 +205,7 @@ impl World {
             is_deleted_indirectly: false,
             promotion: None,
             soak_seconds: vec![],
+            unlock_problems: BTreeMap::new(),
             surveys: BTreeMap::new(),
             other_clusters: other_clusters.collect(),
             deleted_clusters: self

@@ -78,6 +78,8 @@ pub(crate) struct World {
     pub(crate) approvals: BTreeMap<String, Rc<Decision>>,
     /// The number of the host on which NICO runs. The simulated operator outlives it.
     pub(crate) own_host: Option<usize>,
+    /// `None` unless the disks are encrypted.
+    pub(crate) is_tang_up: Option<bool>,
     /// Set if the second cluster follows the first.
     pub(crate) soaks: Option<promotion::Soaks>,
     fails_next_operation: bool,
@@ -118,6 +120,7 @@ impl World {
             operations: vec![],
             approvals: BTreeMap::new(),
             own_host: None,
+            is_tang_up: None,
             soaks: None,
             fails_next_operation: false,
             refuses_configurations: false,

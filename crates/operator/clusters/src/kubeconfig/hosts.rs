@@ -10,6 +10,8 @@ use nico_ssh::{Access, AccessError, ConnectError, Deadlines, RunError};
 /// Longer than the interval between the inspections of an idle cluster.
 const MAX_IDLE: Duration = Duration::from_mins(2);
 
+const SLOW_TIMEOUT: Duration = Duration::from_mins(1);
+
 /// A POSIX shell script, given to `sh` on its standard input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Script<'a>(pub &'a str);
@@ -22,6 +24,12 @@ pub type Output = nico_ssh::Output;
 pub trait Hosts: Send + Sync {
     /// Runs `script` as root on `machine`.
     async fn run(&self, machine: &Machine, script: Script<'_>) -> Result<Output, HostError>;
+
+    /// Like [`Hosts::run`], for a script that may take a minute.
+    #[doc(hidden)]
+    async fn run_slow(&self, machine: &Machine, script: Script<'_>) -> Result<Output, HostError> {
+        self.run(machine, script).await
+    }
 
     /// If `machine` responds that another server has taken it over, returns a message that names that server.
     async fn other_server(&self, _machine: &Machine) -> Option<String> {
@@ -83,6 +91,15 @@ impl Hosts for SshHosts {
         if let Some(session) = self.access.keep_for_reading(machine, session, MAX_IDLE) {
             self.access.keep(session);
         }
+        Ok(output)
+    }
+
+    async fn run_slow(&self, machine: &Machine, script: Script<'_>) -> Result<Output, HostError> {
+        let session = Box::pin(self.access.connect(machine, &self.deadlines)).await?;
+        let output = session
+            .run_as_root("sh -s", script.0.as_bytes(), SLOW_TIMEOUT)
+            .await?;
+        session.close().await;
         Ok(output)
     }
 

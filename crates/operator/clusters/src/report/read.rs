@@ -106,6 +106,7 @@ pub async fn without_secrets(
         is_deleted_indirectly: false,
         promotion: None,
         soak_seconds: vec![],
+        unlock_problems: BTreeMap::new(),
         surveys: BTreeMap::new(),
         cluster,
         machines: machines.collect(),

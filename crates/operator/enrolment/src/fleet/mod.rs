@@ -14,6 +14,7 @@ pub mod rotation;
 
 use std::time::Duration;
 
+use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client, ResourceExt};
 use nico_api::names::MachineName;
 use nico_api::{Machine, labels};
@@ -95,6 +96,20 @@ impl Fleet {
     /// Returns the API client for the Machines of the namespace.
     pub fn machines(&self) -> Api<Machine> {
         Api::namespaced(self.client.clone(), &self.namespace)
+    }
+
+    /// Returns the recovery passphrase of a machine's disk, even if the Machine has been deleted.
+    #[doc(hidden)]
+    pub async fn disk_key(&self, machine: &str) -> Result<String, Error> {
+        let name = nico_boot::encryption::secret_name(machine);
+        let secret = Api::<Secret>::namespaced(self.client.clone(), &self.namespace)
+            .get_opt(&name)
+            .await?;
+        let passphrase = secret.and_then(|it| it.data?.remove(nico_boot::encryption::SECRET_KEY));
+        let passphrase = passphrase.ok_or_else(|| Error::Refused(format!("NICO has not encrypted the disk of {machine}: there is no passphrase in a Secret {name}")))?;
+        Ok(String::from_utf8_lossy(&passphrase.0)
+            .trim_end_matches(['\r', '\n'])
+            .to_owned())
     }
 
     /// Returns a pending machine as it will be once accepted, without writing it.

@@ -17,6 +17,7 @@ use nico_api::references::LocalReference;
 use nico_api::{
     KubernetesCluster, Machine, MachineOperation, MachineOperationSpec, condition, labels,
 };
+use nico_boot::encryption;
 use nico_cluster_plan::naming;
 use nico_terminal::text::printable;
 use tokio::time::{Instant, sleep};
@@ -48,7 +49,15 @@ impl Fleet {
         };
         match cluster {
             Some(cluster) => self.reboot_node(&machine, &cluster).await?,
-            None => drop(self.run(&machine, REBOOT).await?),
+            None => {
+                if !force && machine.facts().unlocks_itself() {
+                    let problem = self.run(&machine, &encryption::test_script()).await?;
+                    if !problem.trim().is_empty() {
+                        return Err(refusal(name, &printable(problem.trim())));
+                    }
+                }
+                self.run(&machine, REBOOT).await?;
+            }
         }
         let note = format!("rebooted Machine {name}");
         edits::record(&self.events, &machine, "Rebooted", note).await;

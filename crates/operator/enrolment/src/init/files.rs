@@ -13,6 +13,7 @@ use nico_api::Machine;
 use nico_cluster_plan::plan::support::End;
 use nico_cluster_plan::plan::topology::quote;
 
+use super::encryption::{self, Encryption};
 use super::template::{self, Files};
 use super::{Distribution, Options, host, outdated};
 use crate::error::Error;
@@ -56,6 +57,7 @@ pub(super) async fn generate(
     directory: &Path,
     options: &Options,
     distribution: &Distribution,
+    encryption: Option<&Encryption>,
     machines: &[Machine],
     notes: &mut Vec<String>,
 ) -> Result<Flake, Error> {
@@ -67,29 +69,8 @@ pub(super) async fn generate(
         .into_iter()
         .map(with_inputs)
         .collect();
-    // The flake may be that of a running cluster, so this file is no part of the template, which upgrades merge.
-    if files.contains_key("modules/k3s.nix") && !directory.join("flake.nix").exists() {
-        files.insert("encrypt-secrets.nix".to_owned(), ENCRYPT_SECRETS.to_owned());
-    }
     if !directory.join("flake.nix").exists() {
-        let exists = |name: &&str| {
-            ["", ".json", ".json5"]
-                .iter()
-                .any(|it| directory.join(format!("{name}{it}")).is_file())
-        };
-        if !RENOVATE.iter().any(exists) {
-            files.insert(
-                "renovate.json".to_owned(),
-                include_str!("renovate.json").to_owned(),
-            );
-        }
-        let release = options
-            .nixpkgs
-            .split_once("nixos-")
-            .and_then(|it| End::of_nixos(it.1.get(.."YY.MM".len())?));
-        notes.extend(
-            release.and_then(|it| Some(format!("TO DO: {}", it.warning(Timestamp::now())?))),
-        );
+        add_first_files(directory, options, &mut files, notes);
     }
     let has_file = |it: &Machine| {
         directory
@@ -100,16 +81,37 @@ pub(super) async fn generate(
     let surveys = stream::iter(machines.iter().filter(|it| !has_file(it)))
         .map(async |it| Ok::<_, Error>((it, fleet.run(it, &script).await?)));
     let surveys: Vec<_> = surveys.buffered(CONCURRENCY).try_collect().await?;
-    let mut existing = machines.iter().filter_map(|it| {
-        fs::read_to_string(directory.join(format!("hosts/{}.nix", it.name_any()))).ok()
+    if let Some(encryption) = encryption {
+        let new = surveys.iter().map(|it| it.0);
+        let (erased, kept): (Vec<_>, Vec<_>) = new.partition(|it| host::is_erased(it));
+        let (module, servers) = encryption.module(fleet, &erased).await?;
+        notes.extend(kept.iter().map(|it| format!("warning: {} keeps its disks, so NICO does not encrypt them; boot it from an installer first", it.name_any())));
+        if !erased.is_empty() && !directory.join(encryption::MODULE).exists() {
+            files.insert(encryption::MODULE.to_owned(), module);
+            notes.extend(servers.iter().map(|it| {
+                format!(
+                    "Tang at {} has the key {}; compare it with `tang-show-keys` there",
+                    it.url, it.thp
+                )
+            }));
+        }
+    }
+    let may_prompt = |machine: &Machine, files: &str, survey: &str| {
+        let facts = machine.facts();
+        host::may_prompt(files, survey)
+            && !(facts.unlocks_itself() && facts.attended_boot().is_none())
+    };
+    let mut boots_unattended = !machines.iter().any(|it| {
+        fs::read_to_string(directory.join(format!("hosts/{}.nix", it.name_any())))
+            .is_ok_and(|file| may_prompt(it, &file, ""))
     });
-    let mut boots_unattended = !existing.any(|it| host::may_prompt(&it, ""));
     for (machine, survey) in surveys {
         let (name, host) = (
             machine.name_any(),
-            host::describe(machine, &survey, distribution),
+            host::describe(machine, &survey, distribution, encryption),
         );
-        boots_unattended &= !host::may_prompt(
+        boots_unattended &= !may_prompt(
+            machine,
             &[&host.module, host.hardware.as_deref().unwrap_or_default()].concat(),
             &survey,
         );
@@ -130,6 +132,34 @@ pub(super) async fn generate(
         boots_unattended,
         originals,
     })
+}
+
+/// Adds what only a new flake gets. An older one may be that of a running cluster, so these are no part of the template, which upgrades merge.
+fn add_first_files(
+    directory: &Path,
+    options: &Options,
+    files: &mut Files,
+    notes: &mut Vec<String>,
+) {
+    if files.contains_key("modules/k3s.nix") {
+        files.insert("encrypt-secrets.nix".to_owned(), ENCRYPT_SECRETS.to_owned());
+    }
+    let exists = |name: &&str| {
+        ["", ".json", ".json5"]
+            .iter()
+            .any(|it| directory.join(format!("{name}{it}")).is_file())
+    };
+    if !RENOVATE.iter().any(exists) {
+        files.insert(
+            "renovate.json".to_owned(),
+            include_str!("renovate.json").to_owned(),
+        );
+    }
+    let release = options
+        .nixpkgs
+        .split_once("nixos-")
+        .and_then(|it| End::of_nixos(it.1.get(.."YY.MM".len())?));
+    notes.extend(release.and_then(|it| Some(format!("TO DO: {}", it.warning(Timestamp::now())?))));
 }
 
 /// Lets the controllers of a new k0s flake run Pods, which a cluster without workers needs. Returns a note if it did.

@@ -21,6 +21,7 @@ use nico_terminal::text::printable;
 use serde_json::Value;
 
 use super::Distribution;
+use super::encryption::Encryption;
 
 pub(super) use originals::keep_originals;
 
@@ -46,13 +47,23 @@ pub(super) fn may_prompt(files: &str, survey: &str) -> bool {
     files.to_lowercase().contains("luks") || rows(survey, "prompt").next().is_some()
 }
 
+/// Whether NICO installs the machine, instead of keeping its disks.
+pub(super) fn is_erased(machine: &Machine) -> bool {
+    machine.facts().operating_system() != Some(OperatingSystem::Nixos)
+}
+
 /// Generates the files of a machine.
-pub(super) fn describe(machine: &Machine, survey: &str, distribution: &Distribution) -> Host {
+pub(super) fn describe(
+    machine: &Machine,
+    survey: &str,
+    distribution: &Distribution,
+    encryption: Option<&Encryption>,
+) -> Host {
     let (name, facts) = (machine.name_any(), Facts::parse(survey));
     let mut originals = originals::read(survey);
-    let mut draft = match machine.facts().operating_system() {
-        Some(OperatingSystem::Nixos) => installed::draft(&name, survey, &facts, &originals),
-        _ => from_scratch::draft(machine, survey, &facts),
+    let mut draft = match is_erased(machine) {
+        true => from_scratch::draft(machine, survey, &facts, encryption),
+        false => installed::draft(&name, survey, &facts, &originals),
     };
     if facts.is_installed
         && facts

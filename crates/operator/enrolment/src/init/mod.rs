@@ -3,6 +3,7 @@
 
 mod credentials;
 mod distribution;
+mod encryption;
 mod endpoint;
 mod files;
 mod host;
@@ -19,7 +20,7 @@ mod upgrade;
 use std::path::Path;
 
 use kube::ResourceExt;
-use kube::api::DynamicObject;
+use kube::api::{DynamicObject, ListParams};
 use nico_api::KubernetesCluster;
 use nico_api::names::GitUrl;
 
@@ -27,6 +28,8 @@ use crate::error::Error;
 use crate::fleet::Fleet;
 pub use credentials::{DeployKey, Login};
 pub use distribution::Distribution;
+#[doc(hidden)]
+pub use encryption::Encryption;
 pub use endpoint::{Ask, EndpointChoice};
 pub(crate) use files::lacks_virtual_ip;
 pub use files::{DISKO, NIXPKGS};
@@ -55,6 +58,9 @@ pub struct Options {
     pub control_plane: Vec<String>,
     /// The distribution of a new flake, by default k3s. An existing flake must have this one.
     pub distribution: Option<Distribution>,
+    /// The encryption of the disks that NICO installs. A flake that has one keeps it.
+    #[doc(hidden)]
+    pub encryption: Option<Encryption>,
     /// The endpoint for a cluster that has none.
     pub endpoint: Option<EndpointChoice>,
     /// Asks the user for an endpoint if the control plane needs one and there is no choice yet.
@@ -163,6 +169,24 @@ pub async fn create(fleet: &Fleet, directory: &Path, options: &Options) -> Resul
     if endpoint.as_ref().is_some_and(|it| it.virtual_ip) {
         notes.extend(lacks_virtual_ip(directory).map(|advice| format!("TO DO: {advice}")));
     }
+    let encryption = Encryption::choose(directory, options.encryption.as_ref())?;
+    if let Some(encryption) = &encryption {
+        let (members, all) = (
+            listed_machines(&planned.1),
+            fleet.machines().list(&ListParams::default()).await?,
+        );
+        let members = machines
+            .iter()
+            .chain(all.iter().filter(|it| members.contains(&it.name_any())));
+        let endpoints = endpoint
+            .iter()
+            .chain(&planned.1.spec.control_plane_endpoint)
+            .filter(|it| it.virtual_ip);
+        let own = members.filter_map(|it| it.spec.ip_address.as_deref());
+        encryption.check_outside(&Vec::from_iter(
+            own.chain(endpoints.map(|it| it.host.as_str())),
+        ))?;
+    }
     notes.extend(endpoint.and_then(|it| manifests.add_endpoint(&planned, &it)));
 
     let mut flake = files::generate(
@@ -170,6 +194,7 @@ pub async fn create(fleet: &Fleet, directory: &Path, options: &Options) -> Resul
         directory,
         options,
         &distribution,
+        encryption.as_ref(),
         &machines,
         &mut notes,
     )

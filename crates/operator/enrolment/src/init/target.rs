@@ -163,6 +163,7 @@ mod tests {
         let directory = directory.path();
         fs::create_dir(directory.join("manifests")).unwrap();
         let options = Options {
+            encryption: None,
             cluster: None,
             promote_from: None,
             repository: None,

@@ -11,6 +11,7 @@ mod bootability;
 mod building;
 mod confirming;
 mod copying;
+mod disk_key;
 mod evaluating;
 mod installing;
 mod locking;

@@ -81,7 +81,7 @@ pub(super) enum Refusal {
     /// disko would ask a person for a key.
     #[error(
         "the disk layout asks for a passphrase, which nobody can type during the installation; \
-         set passwordFile or keylocation, and put that file on the installer; no disk was touched"
+         set passwordFile to /run/nico-disk-key, which NICO supplies; no disk was touched"
     )]
     AsksForKey,
     /// disko would read a key from a file that the installer lacks.
@@ -92,6 +92,26 @@ pub(super) enum Refusal {
     MissingKey {
         /// The path in the disk layout.
         path: String,
+    },
+    /// The disk would be bound to a TPM that does not exist.
+    #[error(
+        "the machine has no TPM 2.0 to unlock its disk; enable it in the firmware, or use Tang; no disk was touched"
+    )]
+    NoTpm,
+    /// The disk would be bound to a Tang server that does not answer.
+    #[error(
+        "the machine cannot reach Tang at {0}, or that server lacks the key in modules/encryption.nix; no disk was touched"
+    )]
+    NoTang(String),
+    /// The recovery passphrase is not safely stored.
+    #[error(
+        "cannot use the recovery passphrase in the Secret {secret}: {cause}; no disk was touched"
+    )]
+    DiskKey {
+        /// The name of the Secret.
+        secret: String,
+        /// What is wrong.
+        cause: String,
     },
     /// The partitions do not fit on their disk.
     #[error(

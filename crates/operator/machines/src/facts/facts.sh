@@ -116,6 +116,7 @@ if [ -e /run/booted-system ] && [ -w /nix/var/nix/profiles ]; then
     if find_loader; then fact nixos.bootFallback "$loader"; else fact nixos.noBootFallback "$unprotected"; fi
     fact nixos.trial "$(trial_state)"
     fact nixos.attendedBoot "$(attended_boot)"
+    fact nixos.diskUnlock "$(unlocking)"
 fi
 
 { df -Pkl || df -Pk; } | awk 'NR > 1 && ($1 ~ /^\// || $6 == "/") && !seen[$6]++ { print $1, $2, $3, $6 }' |

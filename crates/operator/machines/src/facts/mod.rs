@@ -14,7 +14,11 @@ use thiserror::Error;
 use lists::Lists;
 
 /// The script that gathers facts, to be run with `sh -s`.
-pub(crate) const SCRIPT: &str = concat!(include_str!("../nix/loader.sh"), include_str!("facts.sh"));
+pub(crate) const SCRIPT: &str = concat!(
+    include_str!("../../../boot/src/unlock.sh"),
+    include_str!("../nix/loader.sh"),
+    include_str!("facts.sh")
+);
 
 /// Maximum length of a string value, in characters.
 const MAX_TEXT: usize = 256;
@@ -79,6 +83,7 @@ const FACTS: &[(&str, Kind)] = &[
     ("nixos.bootFallback", Kind::Text),
     ("nixos.noBootFallback", Kind::Text),
     ("nixos.attendedBoot", Kind::Text),
+    ("nixos.diskUnlock", Kind::Text),
     ("nixos.trial", Kind::Text),
     ("security.apparmor", Kind::Boolean),
     ("security.selinux", Kind::Text),

@@ -23,6 +23,8 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use nico_api::names::StorePath;
+use nico_boot::encryption::KEY_FILE;
+use nico_git::Memory;
 use nico_process::Redactor;
 use nico_ssh::{Agent, Bridge, Proof, PublicKey, Target, quote};
 use tokio::sync::Semaphore;
@@ -78,6 +80,9 @@ pub struct Host<'a> {
     pub marker: &'a str,
     /// The output of `uname -m`.
     pub architecture: Option<&'a str>,
+    /// The recovery passphrase, if the disk layout reads it.
+    #[doc(hidden)]
+    pub disk_key: Option<&'a Memory>,
 }
 
 impl Nix {
@@ -106,7 +111,9 @@ impl Nix {
         // Keep temporary files in the workspace, so that they are removed even if the installer is
         // killed. Nix still uses the operator's configuration and caches.
         let (home, temporary) = private_directories(host).await?;
-        let mut command = self.installer_command(payload, &home).await?;
+        let mut command = self
+            .installer_command(payload, &home, host.disk_key)
+            .await?;
         command.env("TMPDIR", temporary);
         command.env("XDG_CONFIG_HOME", self.settings.home.join(".config"));
         command.env("XDG_CACHE_HOME", self.settings.home.join(".cache"));
@@ -164,6 +171,9 @@ impl Nix {
         // The default installer is older than the tools in the disko script.
         if let Some(architecture @ ("x86_64" | "aarch64")) = host.architecture {
             command.args(["--kexec", &nico_api::netboot::installer_url(architecture)]);
+        }
+        if host.disk_key.is_some() {
+            command.args(["--disk-encryption-keys", KEY_FILE, binary::INHERITED_KEY]);
         }
         command.arg("--copy-host-keys");
         command.arg("--extra-files").arg(extra_files(host).await?);

@@ -599,6 +599,8 @@ forget)
   ;;
 reboot)
   if [ "$(boot_id)" = "$2" ]; then
+    problem=$(unlock_problem)
+    [ -z "$problem" ] || { echo "$problem" >&2 && exit 1; }
     note_requested_reboot
     reboot_now
   fi

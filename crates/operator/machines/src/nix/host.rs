@@ -35,6 +35,7 @@ const GUARD: &str = concat!(
     include_str!("token.sh"),
     include_str!("manifests.sh"),
     include_str!("boot.sh"),
+    include_str!("../../../boot/src/unlock.sh"),
     include_str!("loader.sh"),
     include_str!("trial.sh"),
     include_str!("lockout.sh"),
@@ -43,6 +44,9 @@ const GUARD: &str = concat!(
 
 /// Timeout for inspecting a host and for other short commands.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Timeout for a command that tests whether the disks unlock.
+const UNLOCK_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Extra time that the guard gets on top of the timeouts of the activation steps. The guard may
 /// wait for the boot to finish, for units that are still starting, and for the removal of the
@@ -413,7 +417,7 @@ pub async fn delete_record(session: &Session, attempt: &str) -> Result<(), HostE
 pub async fn reboot(session: &Session, boot: &str) -> Result<(), HostError> {
     let redactor = Redactor::default();
     let arguments = ["reboot", boot];
-    match run(session, "reboot", &arguments, COMMAND_TIMEOUT, &redactor).await {
+    match run(session, "reboot", &arguments, UNLOCK_TIMEOUT, &redactor).await {
         // The reboot may close the connection before the command returns.
         Err(error) if error.is_lost_connection() => Ok(()),
         result => result.map(|_| ()),

@@ -23,16 +23,9 @@ trial_state() {
   [ ! -s "$trial/system" ] || [ "$(cat "$trial/system")" != "$(readlink -f /nix/var/nix/profiles/system)" ] || trial_phase
 }
 
-# Prints the reason why a boot may need a person, if there is one. Kubernetes unlocks its own volumes.
+# Prints the reason why a boot may need a person, if there is one.
 attended_boot() {
-  for volume in /sys/block/*/dm/uuid; do
-    [ -e "$volume" ] || continue
-    read -r uuid <"$volume"
-    case $uuid in
-    *-pvc-* | *-luks-rbd-* | *-block-dmcrypt) ;;
-    CRYPT-LUKS*) echo 'a LUKS volume may need its passphrase' && return ;;
-    esac
-  done
+  [ "$(unlocking)" != passphrase ] || { echo 'a LUKS volume may need its passphrase' && return; }
   if [ -d /sys/module/zfs ]; then
     case $(timeout 5 zfs list -H -d 3 -o keylocation || echo prompt) in
     *prompt*) echo 'a ZFS dataset may need its passphrase' && return ;;

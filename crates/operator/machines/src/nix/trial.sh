@@ -28,14 +28,16 @@ unit_parameter() {
 }
 
 # The timer runs in the initrd too. The script is missing there, so the service fails, unless a check of a file system or
-# a prompt for a passphrase explains the delay.
+# a prompt for a passphrase explains the delay. Clevis answers that same prompt, so there it explains nothing.
 trial_parameters() {
+  spare_prompt='ConditionPathExistsGlob=!/run/systemd/ask-password/ask.*'
+  [ "$(unlocking)" != automatic ] || [ -n "$(attended_boot)" ] || spare_prompt=''
   # shellcheck disable=SC2016
   spare_fsck='for p in /proc/*/comm; do read n <$$p; case $$n in *fsck*) exit 0; esac; done'
   echo panic=5 oops=panic softlockup_panic=1 nmi_watchdog=panic boot.panic_on_fail systemd.crash_action=reboot \
     systemd.watchdog_sec=60 rd.systemd.wants=nico-trial.timer systemd.wants=nico-trial.timer \
     "$(unit_parameter timer '[Timer]' "OnBootSec=$boot_seconds" "OnUnitActiveSec=$((boot_seconds / 5 + 1))" AccuracySec=1)" \
-    "$(unit_parameter service "ConditionPathExists=!$trial_ended" 'ConditionPathExistsGlob=!/run/systemd/ask-password/ask.*' \
+    "$(unit_parameter service "ConditionPathExists=!$trial_ended" "$spare_prompt" \
       FailureAction=reboot-force StartLimitIntervalSec=0 '[Service]' Type=oneshot TimeoutSec=900 \
       "ExecStart=/bin/sh -c '$spare_fsck; /bin/sh $trial/guard deadline'")"
 }
@@ -175,8 +177,11 @@ fallback_cause() {
   cat "$trial/cause"
   find /sys/fs/pstore /var/lib/systemd/pstore -type f -newer "$unbooted/record" -exec grep -aho 'Kernel panic.*' {} + | sort -u
   # A boot that has ended early has no journal.
-  journalctl --boot=-1 --lines=1 --output=export | grep -aqx "_BOOT_ID=$(sed -n 's/-//g; s/^boot=//p' "$unbooted/record")" ||
+  if ! journalctl --boot=-1 --lines=1 --output=export | grep -aqx "_BOOT_ID=$(sed -n 's/-//g; s/^boot=//p' "$unbooted/record")"; then
     journalctl --quiet --boot=-1 --priority=err --lines=12 --output=cat --no-pager
+  elif [ ! -s "$trial/cause" ] && [ "$(unlocking)" = automatic ]; then
+    echo 'it may have failed to unlock its disk: Tang was down, or its initrd lacks Clevis, the network or the driver of the TPM'
+  fi
 } 2>/dev/null
 
 # usage: judge BOOT keep|check|fail|locked-out

@@ -7,6 +7,8 @@
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
+use k8s_openapi::api::core::v1::Secret;
+use kube::api::ListParams;
 use nico_api::NixosConfiguration;
 use nico_api::condition;
 use nico_api::labels::{FULL_INSTALLATION_APPLIED, REPEAT_FULL_INSTALL};
@@ -492,6 +494,9 @@ async fn a_mistake_in_the_flake_is_found_before_the_installation_starts() {
         luks("askPassword = true"),
         luks("passwordFile = \"/tmp/disk.key\""),
     );
+    let encrypted = luks("passwordFile = \"/run/nico-disk-key\"");
+    let bound = |tang| format!("config.system.build.diskEncryption.tang = [ {tang} ]; {encrypted}");
+    let tang = bound(r#"{ url = "http://127.0.0.1:9"; thp = "a"; }"#);
     for (from, to, reason, expected) in [
         (script, "unused =", invalid, "disko"),
         (script, &throw, invalid, "which disk"),
@@ -508,6 +513,12 @@ async fn a_mistake_in_the_flake_is_found_before_the_installation_starts() {
             "set nixpkgs.hostPlatform",
         ),
         (script, &prompt, "InstallRefused", "asks for a passphrase"),
+        (
+            script,
+            &tang,
+            "InstallRefused",
+            "cannot reach Tang at http://127.0.0.1:9",
+        ),
         (
             script,
             &key_file,
@@ -534,9 +545,31 @@ async fn a_mistake_in_the_flake_is_found_before_the_installation_starts() {
 
     // A fix needs no annotation.
     lab.pause_at("before-disk");
-    repository.write("hosts/flake.nix", &good);
+    repository.write("hosts/flake.nix", &good.replace(script, &encrypted));
     repository.commit();
     lab.reached("before-disk").await;
+
+    let secrets = kube::Api::<Secret>::all(lab.cluster.machines().into_client());
+    let mut secrets = secrets
+        .list(&ListParams::default())
+        .await
+        .unwrap()
+        .into_iter();
+    let secret = secrets
+        .find(|it| it.metadata.name.as_deref() == Some("m-disk-key"))
+        .unwrap();
+    let passphrase = lab.on_host("cat /run/nico-disk-key");
+    assert_eq!(secret.data.unwrap()["passphrase"].0, passphrase.as_bytes());
+    assert_eq!(
+        (passphrase.len(), secret.metadata.owner_references),
+        (39, None)
+    );
+    let processes = std::process::Command::new("ps")
+        .args(["axww", "e"])
+        .output()
+        .unwrap();
+    let processes = String::from_utf8_lossy(&processes.stdout);
+    assert!(processes.contains("--disk-encryption-keys") && !processes.contains(&passphrase));
 }
 
 #[tokio::test(flavor = "multi_thread")]

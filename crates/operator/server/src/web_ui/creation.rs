@@ -178,6 +178,7 @@ async fn options(fields: &Draft) -> Result<Options, Error> {
         distribution: distribution.map_err(Error::Refused)?,
         endpoint: endpoint.map_err(Error::Refused)?,
         promote_from: None,
+        encryption: None,
         ask: None,
         authorized_keys: Vec::from_iter(key.map(str::to_owned)),
         nixpkgs,

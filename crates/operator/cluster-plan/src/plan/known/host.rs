@@ -27,6 +27,8 @@ pub struct Host {
     #[doc(hidden)]
     pub runs_nico: bool,
     pub(crate) power: Power,
+    /// The reason why the host would wait for a passphrase after a reboot, although it should not.
+    pub(crate) unlock_problem: Option<String>,
     /// The service that runs Kubernetes; `None` unless the host has just responded to an inspection.
     pub(crate) service: Option<Service>,
     /// The ID of the current boot, from that inspection or else from the Node.
@@ -136,6 +138,7 @@ impl Host {
                 .and_then(|it| Some(it.missing_since.as_ref()?.0)),
             runs_nico: view.machine.is_some_and(nico_api::Machine::runs_nico),
             power: Power::of(view),
+            unlock_problem: inventory.observed.unlock_problems.get(name).cloned(),
             is_emptied: view.machine.is_some_and(Mark::is_rejoining),
             is_unreachable: view.machine.is_some_and(|it| !it.is_discoverable()),
             reboot: attempt

@@ -53,6 +53,17 @@ pub struct StagedRevision {
     pub(crate) startup_files: Vec<String>,
 }
 
+impl StagedRevision {
+    pub(crate) fn may_need_reboot(&self) -> bool {
+        let is_booted = |part: &String| part == "initrd" || part.starts_with("kernel");
+        self.is_reboot_due
+            || self
+                .differences
+                .as_ref()
+                .is_none_or(|it| it.iter().any(is_booted))
+    }
+}
+
 /// The status of a NixosConfiguration that is not applied yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Progress {

@@ -128,6 +128,8 @@ pub enum Blocker {
     #[error("{0}")]
     RemovedApiInUse(String),
     #[error("{0}")]
+    DiskUnlockFailed(String),
+    #[error("{0}")]
     SettingNotApproved(String),
     #[error("{0}")]
     OutsideWindow(String),
@@ -248,6 +250,7 @@ impl Blocker {
             Self::RemovalNotApproved(_) => Reason::RemovalNotApproved,
             Self::OwnHost => Reason::OwnHost,
             Self::RemovedApiInUse(_) => Reason::RemovedApiInUse,
+            Self::DiskUnlockFailed(_) => Reason::DiskUnlockFailed,
             Self::SettingNotApproved(_) => Reason::SettingNotApproved,
             Self::Remediation(_) | Self::PowerControl(_) => Reason::RemediationStopped,
             Self::BackupFirst(_) => Reason::BackupFirst,

@@ -18,7 +18,7 @@ use crate::plan::known::certificates::Urgency;
 use crate::plan::known::disruptive_operation::Operation;
 use crate::plan::known::etcd::{Membership, Peer};
 use crate::plan::known::facts::Repair::ApiServerWorks;
-use crate::plan::known::readiness::MachineState;
+use crate::plan::known::readiness::{ConfigurationState, MachineState};
 use crate::plan::known::{baseline, settings};
 
 use super::blocker::{Blocker, after, any_unreadable, names};
@@ -184,6 +184,24 @@ impl<'a> Disruption<'a> {
         self.begins(cluster)
             .filter(|_| matches!(self, Self::Update(_)))?;
         super::removed_apis::blocker(cluster.input)
+    }
+
+    /// Blocks a reboot after which the host would wait for its passphrase.
+    fn unlock(self, cluster: &ClusterState<'_>) -> Option<Blocker> {
+        let machine = self.begins(cluster)?;
+        let problem = machine.host.unlock_problem.as_ref()?;
+        let reboots = match self {
+            Self::Update(_) => match &machine.configuration {
+                ConfigurationState::Staged(staged) => {
+                    machine.may_reboot && staged.may_need_reboot()
+                }
+                _ => machine.may_reboot,
+            },
+            Self::Operation(_, operation) => operation.record.kind == Kind::Reboot,
+            Self::Restart { need, .. } => need.reboots,
+            _ => false,
+        };
+        reboots.then(|| Blocker::DiskUnlockFailed(problem.clone()))
     }
 
     /// Blocks a change that begins with a drain, while a workload has not recovered from an earlier one.
@@ -368,6 +386,7 @@ pub(crate) fn check(
         blockers.extend(
             disruption
                 .removed_apis(cluster)
+                .or_else(|| disruption.unlock(cluster))
                 .or_else(|| disruption.workloads(cluster)),
         );
     }

@@ -169,6 +169,34 @@ fn a_change_goes_out_at_once_and_its_reboots_follow_in_the_window() {
 }
 
 #[test]
+fn neither_an_update_nor_a_user_reboots_a_host_that_cannot_unlock_its_disk() {
+    let is_down = [
+        configure(Some(MaintenanceScope::Reboots)),
+        INTO_WINDOW,
+        run(40, 10),
+        Event::Tang(false),
+        Event::Probe,
+    ];
+    for change in [
+        Event::Push(0, Quality::Good),
+        Event::Request(1, nico_api::machine_operation::OperationType::Reboot),
+    ] {
+        let setup = Setup::one_cluster(K3s, 1, 1);
+        let boots = |world: &World| Vec::from_iter(world.hosts.values().map(|it| it.boots));
+        let before = boots(&world_after(&setup, &is_down));
+        let mut world = world_after(&setup, &[&is_down[..], &[change, run(6, 5)]].concat());
+        let blockers = &world.clusters[0].object.status.as_ref().unwrap().blockers;
+        assert!(
+            blockers.iter().any(|it| it.reason == "DiskUnlockFailed"),
+            "{blockers:?}\n{}",
+            world.recent_log()
+        );
+        assert_eq!(boots(&world), before);
+        world.recover_and_converge().unwrap();
+    }
+}
+
+#[test]
 fn drift_is_repaired_without_a_reboot_while_the_window_is_closed() {
     let events = [
         configure(Some(MaintenanceScope::Reboots)),

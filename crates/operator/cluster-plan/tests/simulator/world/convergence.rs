@@ -45,6 +45,7 @@ impl World {
 
     /// Clears the faults of hosts and servers, and resumes everything that users have paused or blocked.
     pub(super) fn recover(&mut self) {
+        self.is_tang_up = self.is_tang_up.map(|_| true);
         self.is_git_reachable = true;
         self.is_evaluation_slow = false;
         for host in self.hosts.values_mut() {

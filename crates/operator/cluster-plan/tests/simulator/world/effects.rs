@@ -91,6 +91,7 @@ impl World {
             Event::Plug(number, event) => self.affect_plug(&self.host_name(number), event),
             Event::DropRemediation(number) => self.cluster(number).object.spec.remediation = None,
             Event::RunNicoOn(number) => self.own_host = Some(number),
+            Event::Tang(is_up) => self.is_tang_up = Some(is_up),
             Event::Stop(number) => self.stop(number),
             Event::CancelStop(number) => self.cancel_stop(number),
             Event::Start(number) => self.start_cluster(number),

@@ -305,8 +305,10 @@ impl World {
 
     fn record_machine_id(&mut self, name: &MachineName, machine_id: usize) {
         let (fact, boot_id) = (machine_id.to_string(), self.hosts[name].boots.to_string());
+        let is_encrypted = self.is_tang_up.is_some();
         let is_known = self.machines.get(name).is_none_or(|machine| {
             machine.facts().machine_id() == Some(&fact)
+                && machine.facts().unlocks_itself() == is_encrypted
                 && machine.facts().boot_id() == Some(&boot_id)
         });
         if !is_known {
@@ -318,6 +320,9 @@ impl World {
                     json!({"machineId": fact, "bootId": boot_id}),
                 );
                 facts.insert("os".to_owned(), json!({"id": "nixos"}));
+                facts.extend(
+                    is_encrypted.then(|| ("nixos".to_owned(), json!({"diskUnlock": "automatic"}))),
+                );
             });
         }
     }

@@ -16,6 +16,7 @@ pub(super) fn explains(blocker: &BlockerStatus) -> bool {
             BlockerReason::OutsideWindow
                 | BlockerReason::GateClosed
                 | BlockerReason::RemovedApiInUse
+                | BlockerReason::DiskUnlockFailed
                 | BlockerReason::WorkloadUnavailable
         )
     ) || blocker.awaits == Some(Awaited::SoakTime)
@@ -113,6 +114,12 @@ fn of_blocker(subject: &Subject<'_>, blocker: &BlockerStatus) -> Option<Notice> 
             Level::Warning,
             "would remove an API",
             "Update the clients, or delete the objects. An API server remembers a request until it restarts, so then allow the version.".to_owned(),
+        )
+    } else if blocker.reason == BlockerReason::DiskUnlockFailed.as_str() {
+        (
+            Level::Warning,
+            "would leave a disk locked",
+            "Start Tang, or bind the disk again with the passphrase from `nico machines disk-key`. NICO repeats the test each minute.".to_owned(),
         )
     } else if blocker.reason == BlockerReason::WorkloadUnavailable.as_str() {
         (

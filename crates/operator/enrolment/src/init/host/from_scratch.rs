@@ -7,17 +7,23 @@ use nico_boot::Facts;
 use nico_boot::settings::string;
 use nico_terminal::text::size;
 
-use super::{Draft, hardware, network, rows};
+use super::{Draft, Encryption, hardware, network, rows, unique};
 
 const DISK: &str = "disko.devices.disk.main";
 
-pub(super) fn draft(machine: &Machine, survey: &str, facts: &Facts) -> Draft {
+pub(super) fn draft(
+    machine: &Machine,
+    survey: &str,
+    facts: &Facts,
+    encryption: Option<&Encryption>,
+) -> Draft {
     let (name, mut draft) = (machine.name_any(), Draft::default());
     let is_installer = machine.facts().operating_system() == Some(OperatingSystem::Installer);
+    let encrypted = encryption.map_or("", |_| " ../modules/encryption.nix");
     draft.section(
         "",
         [format!(
-            "imports = [ ../modules/from-scratch.nix ./hardware/{name}.nix ];"
+            "imports = [ ../modules/from-scratch.nix{encrypted} ./hardware/{name}.nix ];"
         )],
     );
     let disks = disks(machine, survey);
@@ -36,6 +42,9 @@ pub(super) fn draft(machine: &Machine, survey: &str, facts: &Facts) -> Draft {
             choices.chain([format!("{DISK}.device = throw {};", string(&missing))]),
         );
         draft.note = format!("TO DO: {missing}");
+    }
+    if encryption.is_some() {
+        draft.note += "; its disk will be encrypted";
     }
     if !is_installer {
         draft.note += "; it runs another Linux distribution, so this requires installMode: Always";
@@ -57,6 +66,11 @@ pub(super) fn draft(machine: &Machine, survey: &str, facts: &Facts) -> Draft {
         "Drivers for its disks, in addition to those of the hardware scan.",
         hardware::drivers(facts, disks.iter().map(|(name, ..)| *name), &scan),
     );
+    if encryption.is_some_and(Encryption::uses_tang) {
+        let drivers = unique(facts.interfaces.iter().filter_map(|it| it.module.as_ref()));
+        let line = draft.extend_list("boot.initrd.availableKernelModules", &drivers);
+        draft.section("The initrd needs the network to reach Tang.", line);
+    }
     draft.hardware = Some(scan);
     draft.to_do.extend(hardware::external_drivers(facts));
     network::add(&mut draft, facts, is_installer);

@@ -8,6 +8,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::machine::Facts;
 use nico_api::nixos_configuration::Step;
+use nico_git::Memory;
 use nico_runtime::category::{Categorized, Category};
 use nico_runtime::clock;
 use nico_runtime::events::{Event, EventKind};
@@ -21,7 +22,7 @@ use super::super::install::{self, Installation, Refusal};
 use super::super::workspace::Workspace;
 use super::building::Built;
 use super::sessions::RECONNECT;
-use super::{Run, StepError};
+use super::{Run, StepError, disk_key};
 use crate::nix::anywhere::layout::Layout;
 use crate::nix::anywhere::{self, MARKER_PATH, Payload};
 use crate::nix::{NixError, StepProgress};
@@ -100,6 +101,11 @@ impl Run<'_> {
         };
         let slot = self.wait_for_slot().await?;
         let preflight = self.cancellable(self.preflight(&built.layout)).await?;
+        let (client, machine) = (&self.reconciler.context.client, &self.attempt.machine);
+        let disk_key = match built.layout.uses_disk_key {
+            true => Some(disk_key::provide(client, machine, &mut self.redactor).await?),
+            false => None,
+        };
         if self.stop.is_cancelled() {
             return Err(self.interrupted());
         }
@@ -110,7 +116,13 @@ impl Run<'_> {
         self.write().await?;
         self.publish_install_started(&preflight.summary).await;
 
-        let installer = self.run_installer(&payload, workspace, &preflight, &started_at);
+        let installer = self.run_installer(
+            &payload,
+            workspace,
+            &preflight,
+            disk_key.as_ref(),
+            &started_at,
+        );
         // Unlike a command over SSH, the installer cannot be paused while another operator may lead.
         let installer = self.reconciler.context.fence.while_open(installer);
         let installed = self.reporting(installer).await;
@@ -225,6 +237,7 @@ impl Run<'_> {
         payload: &Payload<'_>,
         workspace: &Workspace,
         preflight: &Preflight,
+        disk_key: Option<&Memory>,
         started_at: &Time,
     ) -> Result<(), NixError> {
         let host = anywhere::Host {
@@ -232,6 +245,7 @@ impl Run<'_> {
             host_key: &preflight.host_key,
             proof: preflight.proof,
             directory: workspace.path(),
+            disk_key,
             architecture: self.attempt.machine.facts().architecture(),
             marker: &format!("{}\n", self.marker(started_at)),
         };

@@ -1,6 +1,7 @@
-//! Checks what disko needs after it has erased the disks: the keys of encrypted volumes, and room for the partitions.
+//! Checks what disko needs after it has erased the disks: the keys of encrypted volumes, what unlocks them, and room for the partitions.
 
 use nico_api::machine::{Facts, OperatingSystem};
+use nico_boot::encryption;
 use nico_ssh::quote;
 
 use super::Refusal;
@@ -9,7 +10,7 @@ use crate::nix::anywhere::layout::Layout;
 /// The key of a volume for which disko asks a person.
 const PROMPT: &str = "prompt";
 
-/// Prints `key PATH` for each key that exists, and `size SECTORS PATH` for each disk.
+/// Prints `key PATH` for each key that exists, `tang URL` for each server that has its key, and `size SECTORS PATH` for each disk.
 pub(in super::super) fn script(layout: &Layout) -> String {
     let keys = layout.keys.iter().map(|it| quote(it));
     let keys = keys
@@ -17,7 +18,14 @@ pub(in super::super) fn script(layout: &Layout) -> String {
     let sizes = layout.sizes.iter().map(|it| quote(&it.device)).map(|disk| {
         format!("name=$(readlink -f {disk}); printf 'size %s %s\\n' \"$(cat \"/sys/class/block/${{name##*/}}/size\")\" {disk}\n")
     });
-    keys.chain(sizes).collect()
+    let servers = layout.tang.iter().flatten().map(|it| {
+        let fetch = encryption::fetch(&quote(&format!("{}/adv/{}", it.url, it.thp)));
+        format!(
+            "if {fetch} | grep -q payload; then printf 'tang %s\\n' {}; fi\n",
+            quote(&it.url)
+        )
+    });
+    keys.chain(servers).chain(sizes).collect()
 }
 
 /// Checks the layout against the output of [`script`].
@@ -41,6 +49,18 @@ pub(in super::super) fn check(
         } else if !(exists && survives) {
             return Err(Refusal::MissingKey { path: key.clone() });
         }
+    }
+    if layout.tang.as_ref().is_some_and(Vec::is_empty) && !facts.has_tpm() {
+        return Err(Refusal::NoTpm);
+    }
+    let responds = |url: &str| {
+        output
+            .lines()
+            .any(|it| it.strip_prefix("tang ") == Some(url))
+    };
+    // Any one of them unlocks, but the binding needs them all.
+    if let Some(silent) = layout.tang.iter().flatten().find(|it| !responds(&it.url)) {
+        return Err(Refusal::NoTang(silent.url.clone()));
     }
     // That installer may also have other names for the disks.
     let is_known = |device: &str| is_installer || device.starts_with("/dev/disk/by-id/");
@@ -104,6 +124,37 @@ mod tests {
         let facts = json!({"os": {"id": "nixos", "variantId": variant}});
         let checked = check(&layout, Facts::new(facts.as_object()), &output);
         checked.err().map(|it| it.to_string()).unwrap_or_default()
+    }
+
+    #[test]
+    fn a_disk_is_bound_only_to_a_tpm_or_to_servers_that_respond() {
+        let server = |url| json!({"url": url, "thp": "a"});
+        for (tang, tpm, output, expected) in [
+            (json!(null), "", "", Ok(())),
+            (json!([]), "2.0", "", Ok(())),
+            (json!([]), "1.2", "", Err(Refusal::NoTpm)),
+            (
+                json!([server("a"), server("b")]),
+                "",
+                "tang a\ntang b",
+                Ok(()),
+            ),
+            (
+                json!([server("a"), server("b")]),
+                "2.0",
+                "tang a",
+                Err(Refusal::NoTang("b".to_owned())),
+            ),
+        ] {
+            let (layout, facts) = (
+                Layout::read(&json!({"tang": tang})),
+                json!({"security": {"tpm": tpm}}),
+            );
+            assert_eq!(
+                check(&layout, Facts::new(facts.as_object()), output),
+                expected
+            );
+        }
     }
 
     #[test]

@@ -2,10 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
+use nico_git::Memory;
 use nico_process::{Command, Redactor};
 
 use super::Payload;
 use crate::nix::{Nix, NixError};
+
+pub(super) const INHERITED_KEY: &str = "/proc/self/fd/9";
 
 impl Nix {
     /// Returns the path of `nixos-anywhere`. If it is not installed, Nix gets its package first.
@@ -59,18 +62,31 @@ impl Nix {
     /// Returns a command that runs `nixos-anywhere`, which requires its store paths to exist in the
     /// file system. If the operator's store has another root directory, `nix shell` mounts the store
     /// at `/nix/store` for this command.
+    ///
+    /// The command finds `key` at [`INHERITED_KEY`]. The user namespace of that mount could not open a file of the operator's process.
     pub(super) async fn installer_command(
         &self,
         payload: &Payload<'_>,
         home: &Path,
+        key: Option<&Memory>,
     ) -> Result<Command, NixError> {
         let installer = self.installer().await?;
         let system = payload.is_built.then(|| Path::new(payload.system.as_str()));
         let package = self.installer_package.get().map(PathBuf::as_path);
-        let Some(hidden) = system.into_iter().chain(package).find(|it| !it.exists()) else {
-            return Ok(nico_process::command(installer, home));
+        let start = |program: &Path| {
+            let Some(key) = key else {
+                return nico_process::command(program, home);
+            };
+            let mut shell = nico_process::command("sh", home);
+            shell
+                .args(["-c", r#"exec "$@" 9<"$0""#, &key.path()])
+                .arg(program);
+            shell
         };
-        let mut command = nico_process::command("nix", home);
+        let Some(hidden) = system.into_iter().chain(package).find(|it| !it.exists()) else {
+            return Ok(start(&installer));
+        };
+        let mut command = start(Path::new("nix"));
         command.args(["--extra-experimental-features", "nix-command", "shell"]);
         command.arg(hidden).arg("--command").arg(installer);
         Ok(command)

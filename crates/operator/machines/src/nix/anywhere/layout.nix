@@ -63,8 +63,11 @@ let
   hooks = toString (map (part: "${part.preCreateHook or ""} ${part.postCreateHook or ""}") parts);
   isSupplied = key: builtins.substring 0 11 key == "/nix/store/" || key != "prompt" && builtins.replaceStrings [ key ] [ "" ] hooks != hooks;
   keys = map (key: "${key}") (builtins.filter (key: key != null) (builtins.concatMap keysOf parts));
+  diskKey = "/run/nico-disk-key";
   layout = {
-    keys = builtins.filter (key: !isSupplied key) keys;
+    keys = builtins.filter (key: !isSupplied key && key != diskKey) keys;
+    usesDiskKey = builtins.elem diskKey keys;
+    tang = config.system.build.diskEncryption.tang or null;
     sizes = map (disk: {
       inherit (disk) device;
       partitions = map (partition: partition.size or "0") (partitionsOf disk);

@@ -1,5 +1,6 @@
 //! The settings of a NixOS system that matter for its installation.
 
+use nico_boot::encryption::Tang;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -23,6 +24,12 @@ pub struct Layout {
     /// The files from which disko reads keys, except those that the layout brings along. `prompt` stands for a person.
     #[doc(hidden)]
     pub keys: Vec<String>,
+    /// Whether disko reads the recovery passphrase that NICO supplies.
+    #[doc(hidden)]
+    pub uses_disk_key: bool,
+    /// Set if `modules/encryption.nix` binds the disk. Without a server, it is bound to the TPM.
+    #[doc(hidden)]
+    pub tang: Option<Vec<Tang>>,
     /// The sizes of the partitions on each disk.
     #[doc(hidden)]
     pub sizes: Vec<Sizes>,

@@ -8,7 +8,7 @@
 set -eu
 here=$(dirname "$0")
 flake='' disko='' system='' host='' extra='' build_on=auto settings=compress=true
-port=22
+port=22 key='' key_file=''
 while [ $# -gt 0 ]; do
   case $1 in
     --store-paths) disko=$(readlink -f "$2") system=$(readlink -f "$3"); shift 2 ;;
@@ -18,6 +18,7 @@ while [ $# -gt 0 ]; do
     --target-host) host=$2; shift ;;
     --ssh-port) port=$2; shift ;;
     --kexec) shift ;;
+    --disk-encryption-keys) key_file=$2 key=$3; shift 2 ;;
     --extra-files) extra=$2; shift ;;
     --copy-host-keys | --no-substitute-on-destination) ;;
     *) echo "unknown option $1" >&2; exit 1 ;;
@@ -69,6 +70,7 @@ until remote true; do sleep 0.1; done
 
 echo "### Gathering machine facts ###"
 remote true
+[ -z "$key" ] || remote "umask 077; cat >$key_file" <"$key"
 point before-disk
 if [ -n "$flake" ]; then disko=$(build diskoScript); else upload "$disko"; fi
 

@@ -47,7 +47,38 @@ fn with_configuration(boot_facts: &str, settings: &str) -> String {
 }
 
 fn describe(machine: &Machine, survey: &str) -> Host {
-    super::describe(machine, survey, &"kubeadm".parse().unwrap())
+    super::describe(machine, survey, &"kubeadm".parse().unwrap(), None)
+}
+
+fn encrypted(method: &str, survey: &str) -> Host {
+    let machine = machine("a", ("nixos", "installer"), "x86_64");
+    super::describe(
+        &machine,
+        survey,
+        &"kubeadm".parse().unwrap(),
+        Some(&method.parse().unwrap()),
+    )
+}
+
+#[test]
+fn an_encrypted_host_boots_unattended_and_has_its_network_driver_for_tang() {
+    let survey = not_installed("disk nvme0n1 /dev/nvme0n1", LUKS);
+    let facts = Facts::parse(&survey);
+    let driver = string(
+        facts
+            .interfaces
+            .iter()
+            .find_map(|it| it.module.as_ref())
+            .unwrap(),
+    );
+    for (method, needs_driver) in [("tpm", false), ("tang=192.0.2.5", true)] {
+        let module = encrypted(method, &survey).module;
+        assert_contains(&module, &["../modules/encryption.nix"]);
+        assert!(
+            module.contains(&driver) == needs_driver && !may_prompt(&module, ""),
+            "{module}"
+        );
+    }
 }
 
 /// Returns the survey of an installer or another distribution on the hardware of a host.
