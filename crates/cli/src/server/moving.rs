@@ -99,12 +99,15 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
                 it.name_any() == *name && it.namespace().as_ref() == Some(&source.namespace)
             }) =>
         {
-            // A move away from there may have been interrupted.
-            cancel(&source.client).await?;
-            Ok(Screen::new().say(&format!("The server already runs on {name}."))?)
+            stay(&source, name).await
         }
         Some(name) => {
             let node = Node::prepare(&arguments, &source, name).await?;
+            // A server that has just arrived has not recognized its host yet.
+            let there = read_state(&credentials.client(&node.url).await?).await;
+            if there.is_ok_and(|it| it.is_of_same_server(&state)) {
+                return stay(&source, name).await;
+            }
             // Both may have to write, which the server refuses during an interrupted move.
             cancel(&source.client).await?;
             let key = BackupKeys::of(&source.client, &node.cluster).await?;
@@ -114,6 +117,12 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
             Ok(Screen::new().say(&node.conclusion(&machines, &credentials))?)
         }
     }
+}
+
+async fn stay(source: &Management, name: &str) -> anyhow::Result<()> {
+    // A move away from there may have been interrupted.
+    cancel(&source.client).await?;
+    Ok(Screen::new().say(&format!("The server already runs on {name}."))?)
 }
 
 async fn move_to(

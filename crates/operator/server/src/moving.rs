@@ -121,6 +121,11 @@ impl State {
         self.0.annotations().contains_key(PAUSED_AFTER_RESTORE) && self.stage().is_none()
     }
 
+    /// Whether both were read from one server, at whichever addresses. A copy of a server has a Lease of its own.
+    pub fn is_of_same_server(&self, other: &Self) -> bool {
+        self.0.uid() == other.0.uid()
+    }
+
     /// Whether the operator runs.
     pub fn is_active(&self) -> bool {
         operator::absence([&self.0], Timestamp::now()).is_none()
@@ -236,7 +241,8 @@ mod tests {
         let arrived = lease_after(&leaving, |it| prepare_arrival(it, false));
         assert_eq!(Stage::of(&arrived), Some(Stage::Arriving(attempt)));
         assert!(arrived.annotations().contains_key(PAUSED_AFTER_RESTORE));
-        assert_ne!(arrived.uid().unwrap(), "old");
+        let old = || State(lease_after(&leaving, |_| ()));
+        assert!(old().is_of_same_server(&old()) && !old().is_of_same_server(&State(arrived)));
         assert!(
             lease_after(&leaving, |it| prepare_arrival(it, true))
                 .annotations()

@@ -44,6 +44,7 @@ move() {
     until timeout --signal KILL "${tenths}e-1" nico server move "$@" &>output; do
         echo "after ${tenths}00 ms: $(tail -n 1 output)"
         if grep --quiet 'Waiting for the update' output; then tenths=2 && settle; else tenths=$((tenths + 1)); fi
+        [ $tenths -lt 300 ]
     done 2>/dev/null
     cat output
 }
