@@ -96,38 +96,7 @@ impl Topics {
         for (age, entry) in status.history.iter().enumerate().rev() {
             topics.add_deployment(entry, report, age > 0);
         }
-        if let Some(revision) = &status.revision {
-            let entry = status
-                .history
-                .iter()
-                .find(|it| it.commit == revision.commit)
-                .or(status
-                    .history
-                    .iter()
-                    .find(|it| it.result == HistoryResult::Succeeded));
-            let name = entry.map_or(&revision.commit, HistoryEntry::name);
-            let key = format!("finished {name} {}", revision.configuration_hash);
-            let notice = Notice {
-                cause: explanation.service.clone(),
-                ..about(name, "is deployed")
-            };
-            let rollout = status
-                .rollout
-                .as_ref()
-                .filter(|it| it.target_commit == *name);
-            // The revert of a failed commit, for example, changes no system.
-            let delay = if rollout.is_some_and(|it| it.changed == Some(0)) {
-                i64::MAX
-            } else if serves(report) {
-                0
-            } else {
-                // After the reboot of a single node, the message waits until it can say that the cluster serves.
-                WARNING
-            };
-            topics
-                .add(key, Kind::RolloutFinished, &notice, delay)
-                .is_past = true;
-        }
+        topics.add_revision(&status, report);
         let failed = status
             .history
             .first()
@@ -224,6 +193,36 @@ impl Topics {
             )
             .is_past = true;
         }
+    }
+
+    fn add_revision(&mut self, status: &KubernetesClusterStatus, report: &ClusterReport) {
+        let Some(revision) = &status.revision else {
+            return;
+        };
+        let history = &status.history;
+        let age = (history.iter().position(|it| it.commit == revision.commit))
+            .or_else(|| (history.iter()).position(|it| it.result == HistoryResult::Succeeded));
+        let name = age.map_or(revision.commit.as_str(), |age| history[age].name());
+        let key = format!("finished {name} {}", revision.configuration_hash);
+        let notice = Notice {
+            cause: report.explanation.service.clone(),
+            ..about(name, "is deployed")
+        };
+        // The revert of a failed commit, for example, changes no system.
+        let has_changed_nothing =
+            (status.rollout.iter()).any(|it| it.target_commit == name && it.changed == Some(0));
+        // A commit that fails after its rollout makes its predecessor the revision again.
+        let is_fallback =
+            (history.iter().take(age.unwrap_or(0))).any(|it| it.result == HistoryResult::Failed);
+        let delay = if has_changed_nothing || is_fallback {
+            i64::MAX
+        } else if serves(report) {
+            0
+        } else {
+            // After the reboot of a single node, the message waits until it can say that the cluster serves.
+            WARNING
+        };
+        self.add(key, Kind::RolloutFinished, &notice, delay).is_past = true;
     }
 
     fn add_deployment(&mut self, entry: &HistoryEntry, report: &ClusterReport, is_past: bool) {
@@ -577,6 +576,20 @@ mod tests {
                 )
             };
             assert_eq!(Vec::from_iter(topics.iter().map(describe)), expected);
+        }
+    }
+
+    #[test]
+    fn the_predecessor_of_a_commit_that_fails_late_is_not_announced_again() {
+        for (result, is_announced) in [("InProgress", true), ("Failed", false)] {
+            let topics = topics(json!({
+                "revision": {"commit": "a", "shortCommit": "a", "configurationHash": "h"},
+                "history": [{"commit": "b", "result": result}, {"commit": "a", "result": "Succeeded"}],
+            }));
+            let finished = topics
+                .iter()
+                .find(|it| it.message.event == Kind::RolloutFinished);
+            assert_eq!(finished.unwrap().delay < i64::MAX, is_announced);
         }
     }
 
