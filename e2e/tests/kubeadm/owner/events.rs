@@ -8,6 +8,8 @@ use rand::{RngExt, SeedableRng};
 const TARGETS: [&str; 6] = ["cp-01", "cp-02", "cp-03", "w-01", "w-02", EVERY_HOST];
 const EVERY_HOST: &str = "";
 const ACCIDENTS: [Accident; 3] = [Accident::Freeze, Accident::Partition, Accident::PowerCut];
+/// The seconds after a late failure at which the owner reverts, even if NICO has reported nothing.
+pub const LATE_REVERT: u64 = 240;
 /// What follows a failed rollout, and after how many seconds: a bot pushes before the owner reacts.
 pub const AFTER_FAILURE: [(u64, Event); 2] = [
     (5, Event::Push(Change::Application)),
@@ -27,6 +29,10 @@ pub enum Event {
         seconds: u64,
     },
     Stop {
+        seconds: u64,
+    },
+    /// A stop that the owner cancels after these seconds.
+    CanceledStop {
         seconds: u64,
     },
     RotateToken,
@@ -51,6 +57,10 @@ pub enum Change {
     BadKubelet,
     BadApiServer,
     LockOut,
+    /// The Nodes stay Ready, but the Pods of `web` no longer start on them.
+    BadForWorkloads,
+    /// Takes back all mistakes, and adds one that stops Kubernetes after the rollout has finished.
+    FailsLate,
     /// Takes back all mistakes.
     Revert,
     /// Adds w-03 to the cluster, or removes it.
@@ -62,6 +72,11 @@ pub enum Accident {
     Freeze,
     Partition,
     PowerCut,
+}
+
+/// The node that runs the NICO server. With an even seed, the workstation does.
+pub fn server_node(seed: u64) -> Option<String> {
+    (seed % 2 == 1).then(|| format!("cp-0{}", 1 + seed / 2 % 3))
 }
 
 /// Returns the events in the order of their times. A longer run begins like a shorter one.
@@ -103,15 +118,17 @@ pub fn draw(seed: u64, seconds: u64) -> Vec<(u64, Event)> {
 /// Every kind of event once, in a random order.
 fn round(random: &mut StdRng) -> Vec<Event> {
     use Change::{
-        Application, BadApiServer, BadKubelet, Disruptive, Harmless, LockOut, Membership,
+        Application, BadApiServer, BadForWorkloads, BadKubelet, Disruptive, FailsLate, Harmless,
+        LockOut, Membership,
     };
     let bad = if random.random() {
         BadKubelet
     } else {
         BadApiServer
     };
-    let mut events =
-        Vec::from([Application, Harmless, Disruptive, bad, LockOut, Membership].map(Event::Push));
+    let good = [Application, Harmless, Disruptive, Membership];
+    let changes = [good, [bad, LockOut, BadForWorkloads, FailsLate]];
+    let mut events = Vec::from_iter(changes.into_iter().flatten().map(Event::Push));
     for kind in ACCIDENTS {
         // A switch or a fuse takes all hosts with it, but they do not freeze together.
         let targets = TARGETS.len() - usize::from(kind == Accident::Freeze);
@@ -127,6 +144,9 @@ fn round(random: &mut StdRng) -> Vec<Event> {
         },
         Event::Stop {
             seconds: random.random_range(5..40),
+        },
+        Event::CanceledStop {
+            seconds: random.random_range(1..15),
         },
         Event::RotateToken,
     ]);

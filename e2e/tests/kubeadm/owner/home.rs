@@ -4,19 +4,15 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use kube::Api;
-use nico_api::KubernetesCluster;
-use nico_api::condition::{find, is_true};
-use nico_api::kubernetes_cluster::KubernetesClusterStatus;
 use nico_e2e::{Process, eventually};
-use nico_sandbox::stack;
-use serde_json::Value;
 
 use super::alarms::{Alarms, Message};
-use super::events::{AFTER_FAILURE, Event, Mishap};
+use super::events::{AFTER_FAILURE, Change, Event, LATE_REVERT, Mishap};
 use super::failed_systems::Activations;
+use super::person::{Notices, Person};
 use super::rack::Slot;
 use super::replicas::{self, DATABASE_PORT, ETCD_PORT, Replicas};
+use super::status::Status;
 use super::timeline::{Tail, Timeline};
 use super::workstation::Workstation;
 
@@ -29,34 +25,33 @@ const MEMBER_START: u64 = 120;
 const SETTLED: u64 = 20;
 /// The seconds without any progress after which the owner asks for advice. No timeout of the cluster is longer.
 const STALLED: u64 = 200;
-/// The blockers that every update has, which the timeline omits.
-const ROUTINE: [&str; 5] = [
-    "Activating",
-    "AnotherChangeFirst",
-    "HealthCheck",
-    "NodeUnhealthy",
-    "NotStaged",
-];
+/// The seconds for which the other events wait until the rollout of a late failure has finished.
+const LATE_ROLLOUT: u64 = 480;
 const SERVER: &str = "exec nico server";
 
 pub struct Home {
     pub timeline: Timeline,
     pub alarms: Alarms,
+    pub person: Person,
     /// The events that are still to come, with their times.
     pub events: Vec<(u64, Event)>,
     mishaps: Vec<Mishap>,
+    /// The time of the push whose late failure is still to come.
+    latent: Option<u64>,
     messages: Tail,
     hosts: BTreeMap<String, (Slot, Activations)>,
     replicas: [Replicas; 2],
     databases: usize,
     /// The last time at which each etcd member ran, or had a reason not to.
     members: BTreeMap<String, u64>,
-    clusters: Api<KubernetesCluster>,
-    status: KubernetesClusterStatus,
+    status: Status,
     commit: String,
-    /// The times of the last change of the status, and of the last moment of a stop.
+    /// The time of the last change of the status.
     progressed: u64,
+    /// The last moment of a stop or a late failure, which end Kubernetes on all hosts.
     stopped: Option<u64>,
+    /// The node that runs the server, unless the workstation does.
+    server_node: Option<String>,
     server_returns: Option<u64>,
     /// The processes that must keep running, and the commands that have to finish.
     services: BTreeMap<&'static str, Process>,
@@ -65,15 +60,16 @@ pub struct Home {
 }
 
 impl Home {
-    /// Creates the cluster, and starts its workloads and their client.
-    pub async fn create(workstation: Workstation) -> Result<Self> {
-        let services = BTreeMap::from([
-            ("server", workstation.start("server", SERVER)?),
-            (
-                "plugs",
-                workstation.start("plugs", "exec busybox httpd -f -p 127.0.0.1:81 -h www")?,
-            ),
-        ]);
+    /// Creates the cluster, starts its workloads and their client, and moves the server to `server_node`.
+    pub async fn create(workstation: Workstation, server_node: Option<String>) -> Result<Self> {
+        let mut services = BTreeMap::new();
+        for (name, script) in [
+            ("server", SERVER),
+            ("plugs", "exec busybox httpd -f -p 10.0.0.2:81 -h www"),
+            ("status", "follow_status"),
+        ] {
+            services.insert(name, workstation.start(name, script)?);
+        }
         eventually("the server", async || {
             workstation.run("grep /ui/login/ server.log").map(Some)
         })
@@ -83,83 +79,134 @@ impl Home {
             let slot = Slot::new(workstation.path("www/plugs").join(host.name()))?;
             hosts.insert(host.name().to_owned(), (slot, Activations::of(host)));
         }
-        let client =
-            stack::client(&workstation.path(".local/share/nico/server/admin.kubeconfig")).await?;
         let mut home = Self {
             commit: workstation.run("create >&2; git rev-parse HEAD")?,
             timeline: Timeline::start(),
             alarms: Alarms::default(),
+            person: Person::default(),
             events: vec![],
             mishaps: vec![],
+            latent: None,
             messages: Tail::new(workstation.path("www/messages")),
             hosts,
             replicas: Replicas::all(),
             databases: 0,
             members: BTreeMap::new(),
-            clusters: Api::default_namespaced(client),
-            status: KubernetesClusterStatus::default(),
+            status: Status::new(Tail::new(workstation.path("statuses"))),
             progressed: 0,
             stopped: None,
+            server_node,
             server_returns: None,
             services,
             commands: BTreeMap::new(),
             workstation,
         };
-        home.start_workloads()
+        home.set_up()
             .await
             .inspect_err(|_| home.workstation.save_logs())?;
         (home.timeline, home.progressed) = (Timeline::start(), 0);
         Ok(home)
     }
 
-    async fn start_workloads(&mut self) -> Result<()> {
-        self.run_until(Duration::from_mins(10), |it| {
-            it.is_ready() || it.has_stalled()
+    async fn set_up(&mut self) -> Result<()> {
+        self.await_commit("the cluster does not form").await?;
+        self.commands.insert(
+            "workloads",
+            self.workstation.start("workloads", "install_workloads")?,
+        );
+        self.run_until(Duration::from_mins(5), |it| {
+            it.commands.is_empty() && it.serves()
         })
         .await?;
-        ensure!(self.is_ready(), "the cluster does not form");
-        std::fs::write(
-            self.workstation.path("workloads.yaml"),
-            include_str!("workloads.yaml"),
-        )?;
-        self.workstation
-            .run("nico kubeconfig home; kubectl create --filename workloads.yaml")?;
+        ensure!(self.serves(), "the workloads do not start");
         self.services.insert(
             "client",
             self.workstation.start("client", "exec ./client.sh")?,
         );
-        self.run_until(Duration::from_mins(3), Self::serves).await?;
-        ensure!(self.serves(), "the workloads do not start");
+        if let Some(node) = self.server_node.clone() {
+            self.move_server(&node).await?;
+        }
         self.timeline.result()
+    }
+
+    async fn move_server(&mut self, node: &str) -> Result<()> {
+        // The old server has to finish, like a command.
+        self.commands.extend(self.services.remove_entry("server"));
+        self.command(
+            "move",
+            &format!("nico server move {node} --flake clusters --push"),
+        )?;
+        self.run_until(Duration::from_mins(10), |it| {
+            !it.commands.contains_key("move")
+        })
+        .await?;
+        self.commit = self.workstation.run("git -C clusters rev-parse HEAD")?;
+        self.await_commit("the server does not move").await?;
+        ensure!(self.commands.is_empty(), "the old server does not exit");
+        Ok(())
+    }
+
+    async fn await_commit(&mut self, failure: &str) -> Result<()> {
+        self.run_until(Duration::from_mins(10), |it| {
+            it.is_ready() || it.has_stalled()
+        })
+        .await?;
+        ensure!(self.is_ready(), "{failure}");
+        Ok(())
     }
 
     /// Drops the events that still wait for their moment.
     pub fn end_events(&mut self) {
         self.timeline.add("the events have ended");
         self.mishaps.clear();
-        if !is_true(&self.status.conditions, "Ready") {
+        if !self.status.is_ready() {
             self.commands.remove("rotate");
         }
     }
 
     fn play_due_events(&mut self, has_rollout_failed: bool) -> Result<()> {
         let now = self.timeline.now();
+        if let Some(pushed) = self.latent {
+            if !self.is_settled() && !has_rollout_failed && now < pushed + LATE_ROLLOUT {
+                return Ok(());
+            }
+            self.events.iter_mut().for_each(|it| it.0 += now - pushed);
+            self.fail_late(pushed)?;
+        }
         if has_rollout_failed && !self.events.is_empty() {
             self.events
                 .extend(AFTER_FAILURE.map(|(delay, event)| (now + delay, event)));
         }
-        let due = Vec::from_iter(self.events.extract_if(.., |it| it.0 <= now));
-        due.into_iter().try_for_each(|it| self.play(it.1))
+        let due = self.events.extract_if(.., |it| it.0 <= now).next();
+        due.map_or(Ok(()), |it| self.play(it.1))
+    }
+
+    /// Creates the file for which the mistake of that push waits.
+    fn fail_late(&mut self, pushed: u64) -> Result<()> {
+        let now = self.timeline.now();
+        self.timeline.add(match self.is_settled() {
+            true => "EVENT the commit fails after its rollout",
+            false => "EVENT the commit fails before its rollout has finished",
+        });
+        for host in self.workstation.tutorial.sandbox().hosts() {
+            std::fs::write(host.disk().join(format!("var/lib/late-{pushed}")), "")?;
+        }
+        self.events
+            .push((now + LATE_REVERT, Event::Push(Change::Revert)));
+        (self.latent, self.stopped) = (None, Some(now));
+        Ok(())
     }
 
     fn play(&mut self, event: Event) -> Result<()> {
         let now = self.timeline.now();
         self.timeline.add(&format!("EVENT {event:?}"));
+        let node = self.server_node.clone().unwrap_or_default();
         match event {
             Event::Push(change) => {
                 self.commit = self.workstation.run(&format!("push {change:?} {now}"))?;
                 self.timeline.add(&format!("pushed {:.7}", self.commit));
                 self.progressed = now;
+                self.latent = matches!(change, Change::FailsLate).then_some(now);
             }
             Event::Accident {
                 kind,
@@ -171,11 +218,18 @@ impl Home {
                 }
             }
             Event::DuringActivation(mishap) => self.mishaps.push(mishap),
+            // On a node, systemd starts the server again.
+            Event::KillServer { .. } if !node.is_empty() => {
+                self.command("kill", &format!("kill_server {node}"))?;
+            }
             Event::KillServer { seconds } => {
                 self.services.remove("server");
                 self.server_returns = Some(now + seconds);
             }
-            Event::Stop { seconds } => self.command("stop", &format!("stop {seconds}"))?,
+            Event::Stop { seconds } => self.command("stop", &format!("stop {seconds} {node}"))?,
+            Event::CanceledStop { seconds } => {
+                self.command("stop", &format!("stop_and_cancel {seconds} {node}"))?;
+            }
             Event::RotateToken => self.command("rotate", "rotate")?,
         }
         Ok(())
@@ -204,41 +258,27 @@ impl Home {
         Ok(())
     }
 
-    fn notices(&self) -> Result<Vec<Value>> {
-        let report: Value = self
-            .workstation
-            .run("nico status --output json || true")?
-            .parse()?;
-        let notices = report["clusters"][0]["explanation"]["notices"].as_array();
-        Ok(notices.cloned().unwrap_or_default())
-    }
-
-    /// An accident can revoke the trust in a plug, or stop a restart. Only a person can end those alarms.
     pub fn awaits_owner(&self) -> Result<bool> {
-        let notices = self.notices()?;
-        Ok(notices
-            .iter()
-            .any(|it| it["reason"] == "PowerControlRevoked" || it["reason"] == "RestartFailed"))
+        Ok(Notices::read(&self.workstation)?.await_owner())
     }
 
-    /// Runs the first command of `nico status` that changes something. The last commit has no mistake, so it is not rolled back.
+    /// Switches the server's node on, or else runs the first command of `nico status` that changes something.
     pub fn follow_advice(&mut self) -> Result<()> {
-        let notices = self.notices()?;
-        let mut commands = notices
-            .iter()
-            .filter_map(|it| it["nextStep"].as_str())
-            .flat_map(|it| it.split('`').skip(1).step_by(2));
-        let is_remedy = |it: &&str| {
-            it.starts_with("nico ")
-                && ![" rollback", " logs", " health", " plan"]
-                    .iter()
-                    .any(|verb| it.contains(verb))
-        };
-        let command = commands
-            .find(is_remedy)
-            .context("the cluster is not Ready, and the status advises no command")?;
-        self.timeline.add(&format!("ADVICE {command}"));
         self.progressed = self.timeline.now();
+        if let Some(node) = &self.server_node
+            && self.hosts[node].0.press_button()?
+        {
+            let action = format!("the power button of {node}");
+            let text = self.person.record(&action, "a server that is off");
+            self.timeline.add(&format!("PERSON {text}"));
+            return Ok(());
+        }
+        let notices = Notices::read(&self.workstation)?;
+        let (command, reason) = notices
+            .remedy()
+            .context("the cluster is not Ready, and the status advises no command")?;
+        let text = self.person.record(&format!("`{command}`"), reason);
+        self.timeline.add(&format!("PERSON {text}"));
         self.hosts.values_mut().for_each(|it| it.1.forgive());
         self.command(
             "advice",
@@ -247,13 +287,7 @@ impl Home {
     }
 
     fn is_ready(&self) -> bool {
-        is_true(&self.status.conditions, "Ready")
-            && self.status.blockers.is_empty()
-            && self
-                .status
-                .revision
-                .iter()
-                .any(|it| it.commit == self.commit.trim())
+        self.status.has_deployed(self.commit.trim())
     }
 
     pub fn is_settled(&self) -> bool {
@@ -284,8 +318,11 @@ impl Home {
         let start = Instant::now();
         while !holds(self) && start.elapsed() < limit {
             self.check_processes()?;
-            let blamed = self.read_status().await;
-            self.play_due_events(blamed.is_some())?;
+            let news = self.status.read(&self.timeline);
+            if news.has_changed {
+                self.progressed = self.timeline.now();
+            }
+            self.play_due_events(news.has_rollout_failed)?;
             let mut activating = vec![];
             for (name, (slot, activations)) in &mut self.hosts {
                 let host = self
@@ -295,7 +332,8 @@ impl Home {
                     .host_mut(name)
                     .context("no host")?;
                 slot.update(host, &self.timeline)?;
-                if activations.update(host, blamed.as_ref() == Some(name), &mut self.timeline) {
+                if activations.update(host, news.blamed.as_ref() == Some(name), &mut self.timeline)
+                {
                     activating.push(name.clone());
                 }
             }
@@ -335,23 +373,6 @@ impl Home {
             self.progressed = now;
         }
         Ok(())
-    }
-
-    /// Returns the machine of a failure that is new.
-    async fn read_status(&mut self) -> Option<String> {
-        let status = tokio::time::timeout(TICK * 4, self.clusters.get("home"))
-            .await
-            .ok()?
-            .ok()?
-            .status?;
-        let before = std::mem::replace(&mut self.status, status);
-        if summary(&before) != summary(&self.status) {
-            self.timeline.add(&summary(&self.status));
-            self.progressed = self.timeline.now();
-        }
-        let failure = self.status.rollout.as_ref()?.failure.as_ref()?;
-        let is_new = before.rollout.and_then(|it| it.failure).as_ref() != Some(failure);
-        is_new.then(|| failure.machine.clone())
     }
 
     fn check_replicas(&mut self) {
@@ -402,32 +423,4 @@ impl Home {
             }
         }
     }
-}
-
-fn summary(status: &KubernetesClusterStatus) -> String {
-    let mut reasons = Vec::from_iter(
-        ["Ready", "RollingOut"]
-            .iter()
-            .filter_map(|it| Some(find(&status.conditions, it)?.reason.clone())),
-    );
-    reasons.dedup();
-    let rollout = status
-        .rollout
-        .iter()
-        .map(|it| format!("{:.7} on {} {:?}", it.target_commit, it.updated, it.current));
-    let blockers = status
-        .blockers
-        .iter()
-        .filter(|it| !ROUTINE.contains(&&*it.reason))
-        .map(|it| {
-            format!(
-                "{} {}",
-                it.machine.as_deref().unwrap_or("cluster"),
-                it.reason
-            )
-        });
-    format!(
-        "status: {}",
-        Vec::from_iter(reasons.into_iter().chain(rollout).chain(blockers)).join(", ")
-    )
 }

@@ -1,6 +1,6 @@
 //! The life of a cluster with the settings of `nico init`: commits, commands and accidents overlap at random.
 //!
-//! `NICO_E2E_SEED` chooses the events, and `NICO_E2E_MINUTES` for how long they come.
+//! `NICO_E2E_SEED` chooses the events and the host of the server, and `NICO_E2E_MINUTES` for how long the events come.
 
 mod alarms;
 mod client;
@@ -8,8 +8,10 @@ mod events;
 mod failed_systems;
 mod home;
 mod own_host;
+mod person;
 mod rack;
 mod replicas;
+mod status;
 mod steps;
 mod timeline;
 mod updates;
@@ -44,10 +46,15 @@ async fn a_cluster_survives_overlapping_changes_and_accidents() -> Result<()> {
         return Ok(());
     };
     let distribution = workstation.distribution;
-    let run = format!("NICO_E2E_SEED={seed} NICO_E2E_MINUTES={minutes} on {distribution}");
+    let server_node = events::server_node(seed);
+    let run = format!(
+        "NICO_E2E_SEED={seed} NICO_E2E_MINUTES={minutes} on {distribution}, with the server on {}",
+        server_node.as_deref().unwrap_or("the workstation")
+    );
     nico_e2e::say(&run);
-    let mut home = Home::create(workstation).await?;
+    let mut home = Home::create(workstation, server_node).await?;
     let result = live(&mut home, seed, minutes * 60).await;
+    home.timeline.add(&home.person.report());
     if result.is_err() {
         home.workstation.save_logs();
     }

@@ -17,7 +17,7 @@ const FIRMWARE_SECONDS: u64 = 8;
 enum State {
     Running,
     Frozen,
-    /// The host has shut down, and starts only when its power goes and returns.
+    /// The host has shut down, and starts only by its button, or when its power goes and returns.
     Halted,
     Unpowered,
     Booting {
@@ -58,6 +58,14 @@ impl Slot {
         self.has_link
     }
 
+    /// Returns whether the host was off. `start` in `owner.sh` presses the same button.
+    pub fn press_button(&self) -> Result<bool> {
+        if self.state == State::Halted {
+            fs::write(self.plug.join("button"), "")?;
+        }
+        Ok(self.state == State::Halted)
+    }
+
     /// Lets the host follow its plug and its accidents.
     pub fn update(&mut self, host: &mut Host, timeline: &Timeline) -> Result<()> {
         let now = timeline.now();
@@ -71,6 +79,7 @@ impl Slot {
         let next = match self.state {
             _ if is_cut || is_switched_off => State::Unpowered,
             State::Unpowered => booting,
+            State::Halted if fs::remove_file(self.plug.join("button")).is_ok() => booting,
             State::Booting { until } if now >= until => State::Running,
             State::Running if !host.is_on() => {
                 if host.wants_reboot() {

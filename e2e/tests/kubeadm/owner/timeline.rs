@@ -1,6 +1,7 @@
 //! The clock of a run, and the record of what happens.
 
-use std::fs;
+use std::fs::File;
+use std::io::{Read, Seek, SeekFrom};
 use std::path::PathBuf;
 use std::time::Instant;
 
@@ -47,7 +48,7 @@ impl Timeline {
 /// Follows a file that grows.
 pub struct Tail {
     path: PathBuf,
-    offset: usize,
+    offset: u64,
 }
 
 impl Tail {
@@ -57,9 +58,13 @@ impl Tail {
 
     /// The complete lines that are new since the last call.
     pub fn read(&mut self) -> String {
-        let mut text = fs::read_to_string(&self.path).unwrap_or_default();
+        let mut text = String::new();
+        if let Ok(mut file) = File::open(&self.path) {
+            let start = file.seek(SeekFrom::Start(self.offset));
+            drop(start.and_then(|_| file.read_to_string(&mut text)));
+        }
         text.truncate(text.rfind('\n').map_or(0, |it| it + 1));
-        let known = std::mem::replace(&mut self.offset, text.len());
-        text.split_off(known)
+        self.offset += text.len() as u64;
+        text
     }
 }

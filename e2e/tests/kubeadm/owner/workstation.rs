@@ -1,4 +1,4 @@
-//! The owner's computer, which also runs the NICO server, the plugs and the client.
+//! The owner's computer, which also runs the plugs, the client, and at first the NICO server.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -34,6 +34,8 @@ impl Workstation {
         for (path, script) in [
             ("client.sh", include_str!("client.sh")),
             ("owner.sh", include_str!("owner.sh")),
+            ("policy.py", include_str!("policy.py")),
+            ("workloads.yaml", include_str!("workloads.yaml")),
             ("www/cgi-bin/phone", include_str!("phone.sh")),
             ("www/cgi-bin/plug", include_str!("plug.sh")),
         ] {
