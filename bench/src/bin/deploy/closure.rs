@@ -138,9 +138,10 @@ pub fn write_ssh_config(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-/// Gives every host the closure.
-pub async fn deploy_first(lab: &Lab) -> Result<()> {
-    (lab.stack.sandbox().repository()).write("flake.nix", include_str!("flake.nix"))?;
+/// Gives every host the paths of the closure, nearly empty. Whole, they would take 15 GB of memory on 50 hosts.
+pub async fn deploy_small_packages(lab: &Lab) -> Result<()> {
+    let flake = include_str!("flake.nix").replace("bs=1200kB", "bs=1kB");
+    (lab.stack.sandbox().repository()).write("flake.nix", &flake)?;
     deploy(lab, None, "first", "first").await.map(drop)
 }
 

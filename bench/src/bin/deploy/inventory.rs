@@ -6,7 +6,7 @@ use anyhow::Result;
 use nico_api::Machine;
 use nico_bench::table::{Against, Table};
 
-use crate::closure::{shell, write_ssh_config};
+use crate::closure::{deploy_small_packages, shell, write_ssh_config};
 use crate::lab::Lab;
 use crate::{Arguments, medians};
 
@@ -15,7 +15,7 @@ echo $HOSTS | xargs -n 1 | xargs -P 64 -I HOST ssh -F ssh_config HOST 'uname -r;
 
 pub async fn measure(lab: &Lab, arguments: &Arguments) -> Result<Table> {
     write_ssh_config(lab)?;
-    crate::closure::deploy_first(lab).await?;
+    deploy_small_packages(lab).await?;
     for name in lab.hosts.keys() {
         lab.wait_for(name, |it: &Machine| Some(it.is_discoverable()))
             .await?;
