@@ -71,6 +71,11 @@ fn is_idle(world: &World) -> bool {
         && status(world).rollout.iter().all(|it| it.current.is_empty())
 }
 
+fn waits(world: &World) -> bool {
+    let mut blockers = status(world).blockers.into_iter();
+    blockers.any(|it| it.reason == "WorkloadRecovering")
+}
+
 fn any_applications() -> impl Strategy<Value = Vec<Application>> {
     let one = (1..4_usize, 0..90_i64, 0..20_i64, any::<bool>());
     let one = one.prop_map(|(replicas, start, exit, has_local_volumes)| Application {
@@ -142,6 +147,52 @@ fn a_commit_under_which_pods_crash_is_rolled_back_wherever_they_land() {
 }
 
 #[test]
+fn a_rollout_that_begins_during_the_wait_fails_unless_it_brings_the_fix() {
+    let pinned = Application {
+        has_local_volumes: true,
+        ..application(2, 10)
+    };
+    for (event, failed_step) in [
+        (Event::Retry(0), Some(FailedStep::Workloads)),
+        (Event::Revert(0), None),
+    ] {
+        let mut world = cluster_with(2, 1, std::slice::from_ref(&pinned), 9);
+        world
+            .apply_event(&push_that_breaks(Component::Workload, 0))
+            .unwrap();
+        run_until(&mut world, 7, waits);
+        world.round(60).unwrap();
+        world.apply_event(&event).unwrap();
+        run_until(&mut world, 7, |it| {
+            assert!(it.ready_replicas(0, 0) > 0, "{}", it.recent_log());
+            has_result(it) && is_available(it) && is_idle(it)
+        });
+        let failure = status(&world).history[0].failure.clone();
+        assert_eq!(failure.map(|it| it.step), failed_step);
+    }
+}
+
+#[test]
+fn a_budget_does_not_keep_the_fix_from_pods_that_all_crash() {
+    let protected = Application {
+        has_local_volumes: true,
+        has_budget: true,
+        ..application(2, 10)
+    };
+    let mut world = cluster_with(2, 1, &[protected], 9);
+    // The Pods crash only after the watch has ended.
+    world
+        .apply_event(&push_that_breaks(Component::Workload, 1800))
+        .unwrap();
+    run_until(&mut world, 7, |it| it.ready_replicas(0, 0) == 0);
+    world.apply_event(&Event::Revert(0)).unwrap();
+    run_until(&mut world, 7, has_result);
+    let result = status(&world).history[0].result;
+    assert_eq!(result, HistoryResult::Succeeded, "{}", world.recent_log());
+    run_until(&mut world, 7, is_available);
+}
+
+#[test]
 fn a_reboot_does_not_wait_for_the_workload_that_its_own_drain_has_disturbed() {
     let pinned = Application {
         has_local_volumes: true,
@@ -180,12 +231,6 @@ fn a_workload_that_is_scaled_down_or_exempted_ends_the_wait() {
         world
             .apply_event(&Event::Change(0, Part::Units, Quality::Good))
             .unwrap();
-        let waits = |it: &World| {
-            status(it)
-                .blockers
-                .iter()
-                .any(|it| it.reason == "WorkloadRecovering")
-        };
         run_until(&mut world, 7, waits);
         world.round(60).unwrap();
         assert!(waits(&world));

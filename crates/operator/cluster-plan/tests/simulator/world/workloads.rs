@@ -25,6 +25,8 @@ pub(crate) struct Application {
     /// Whether each replica can run only on the Node that it had first.
     pub(crate) has_local_volumes: bool,
     pub(crate) admission: Admission,
+    /// Whether a `PodDisruptionBudget` asks for one ready Pod.
+    pub(crate) has_budget: bool,
 }
 
 /// Whether an application is a webhook that fails closed on new Pods.
@@ -188,6 +190,15 @@ impl World {
         pods.filter(|it| self.serves(number, it)).count()
     }
 
+    /// Whether a budget forbids the eviction. As in Kubernetes, an unready Pod is held too while the budget is not met.
+    fn is_held(&self, number: usize, pod: &Pod) -> bool {
+        let application = &self.clusters[number].workloads.applications[pod.application];
+        let own = usize::from(self.serves(number, pod));
+        application.has_budget
+            && !pod.is_ending()
+            && self.ready_replicas(number, pod.application) == own
+    }
+
     /// Returns whether an application has such a Pod.
     pub(crate) fn evict(&mut self, number: usize, uid: &str) -> Result<bool, String> {
         let workloads = &self.clusters[number].workloads;
@@ -195,6 +206,9 @@ impl World {
             return Ok(false);
         };
         let pod = &workloads.pods[index];
+        if self.is_held(number, pod) {
+            return Ok(true);
+        }
         crate::invariants::workloads::of_eviction(self, number, pod)?;
         let end = self.now + workloads.applications[pod.application].exit;
         self.clusters[number].workloads.pods[index]
@@ -225,7 +239,10 @@ impl World {
                 read.insert(pod.application);
                 let residents = pods.residents.entry(node.to_string()).or_default();
                 residents.push(self.resident(number, pod));
-                drained.push((node.to_string(), drained_pod(pod)));
+                drained.push((
+                    node.to_string(),
+                    drained_pod(pod, self.is_held(number, pod)),
+                ));
             }
         }
         pods.workloads = (read
@@ -302,7 +319,7 @@ impl World {
     }
 }
 
-fn drained_pod(pod: &Pod) -> DrainedPod {
+fn drained_pod(pod: &Pod, is_held: bool) -> DrainedPod {
     DrainedPod {
         namespace: "default".to_owned(),
         name: pod.uid.clone(),
@@ -310,6 +327,6 @@ fn drained_pod(pod: &Pod) -> DrainedPod {
         is_leaving: pod.is_ending(),
         has_empty_dir: false,
         has_controller: true,
-        held_by: None,
+        held_by: is_held.then(|| format!("app-{}", pod.application)),
     }
 }

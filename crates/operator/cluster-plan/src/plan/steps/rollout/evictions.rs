@@ -7,7 +7,7 @@ use nico_api::node_change::DrainKind;
 
 use super::{RolloutInput, recovery};
 use crate::observed::View;
-use crate::observed::pods::{Replica, Resident};
+use crate::observed::pods::{Replica, ReplicaState, Resident};
 use crate::plan::known::readiness::MachineState;
 use crate::plan::known::webhooks::{LastBackend, last_backends};
 use crate::plan::permitted::workloads::{self, Standing};
@@ -69,8 +69,25 @@ pub(super) fn staying<'a>(
     let late = late.map(|pod| (pod, "came to the Node despite the cordon".to_owned()));
     let needed = webhook_pods(input, machine).into_iter();
     let needed = needed.filter(|it| it.reason_to_stay.is_some() && !is_final(machine));
-    late.chain(needed.map(|it| (it.pod, it.to_string())))
-        .collect()
+    let needed = needed.map(|it| (it.pod, it.to_string()));
+    // It serves nobody, and this change may be what it needs to run again.
+    let may_stay = workloads::timeout(input).is_some() && !is_final(machine);
+    let failing = view.pods.on(node).iter();
+    let failing = failing.filter(|it| may_stay && fails_under_budget(view, node, it));
+    let cause = "keeps failing, and its PodDisruptionBudget forbids its eviction";
+    let failing = failing.map(|pod| (pod, cause.to_owned()));
+    late.chain(needed).chain(failing).collect()
+}
+
+/// Whether a Pod keeps failing and cannot be evicted. By default, a budget that is not met protects even such a Pod.
+fn fails_under_budget(view: &View, node: &str, pod: &Resident) -> bool {
+    let mut drained = view.draining.get(node).into_iter().flatten();
+    let Some(held) = drained.find(|it| it.uid == pod.uid && it.held_by.is_some()) else {
+        return false;
+    };
+    let workloads = (pod.owner.iter()).filter_map(|it| view.pods.workloads.get(&it.controller.uid));
+    let mut replicas = workloads.flat_map(|it| &it.pods);
+    replicas.any(|it| it.name == held.name && matches!(it.state, ReplicaState::Failing(_)))
 }
 
 /// The reason why a drain for good must not begin to evict: it would end a webhook that the cluster needs.

@@ -80,7 +80,8 @@ fn keep(
     let input = cluster.input;
     let machine = workloads::drained(input, record);
     let is_drained = machine.is_some_and(|it| it.drain().is_some());
-    let is_awaited = match workloads::standing(input, record) {
+    let standing = workloads::standing(input, record);
+    let is_awaited = match standing {
         Standing::Released => return None,
         Standing::Recovered(replicas) => {
             let has_moved = replicas.pods.iter().all(|it| !it.is_on(&record.node));
@@ -96,10 +97,26 @@ fn keep(
     };
     // A workload gets its whole time again after an outage.
     let since = record.awaited_since.clone().unwrap_or(Time(input.now));
+    let attempt = match standing {
+        Standing::Short(shortage) if is_inherited(cluster, &shortage) => input.attempt,
+        _ => &record.attempt,
+    };
     Some(DisturbedWorkload {
+        attempt: attempt.to_owned(),
         awaited_since: (is_awaited && input.uncertainty().is_none()).then_some(since),
         ..record.clone()
     })
+}
+
+/// Whether this rollout answers for a shortage that an earlier update has left. It does once it can no longer be the fix: the
+/// drained Node and the Nodes of the unready Pods run its systems.
+fn is_inherited(cluster: &ClusterState<'_>, shortage: &Shortage<'_>) -> bool {
+    let is_current = |name: &str| {
+        let mut nodes = cluster.nodes.iter();
+        nodes.any(|it| it.stage == Stage::Current && it.machine.has_node_named(name))
+    };
+    let mut of_unready = shortage.unready().filter_map(|it| it.node.as_deref());
+    shortage.record.update && is_current(&shortage.record.node) && of_unready.all(is_current)
 }
 
 fn record(
