@@ -2018,7 +2018,7 @@ spec:
                     before the next drain.
                   properties:
                     attempt:
-                      description: Hash that identifies the rollout at the time of the drain.
+                      description: Hash that identifies the rollout that waits for the workload.
                       type: string
                     awaitedSince:
                       description: Time since which NICO has waited for the workload.
