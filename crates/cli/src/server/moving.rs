@@ -30,6 +30,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The time after which a server that has not answered counts as off.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 const EXIT_TIMEOUT: Duration = Duration::from_mins(2);
+/// The time in which a new server starts its operator and probes the machines.
+const RECOGNITION_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Move the NICO server to a node of its cluster, or back to this host.
 ///
@@ -345,12 +347,33 @@ async fn hand_over(credentials: &Credentials, attempt: &Move, url: &str) -> anyh
     resumed
         .await
         .context("cannot resume the new server; run this command again")?;
-    // Otherwise the user's next command would warn that no operator is running.
-    let deadline = Instant::now() + RESPONSE_TIMEOUT;
-    while !read_state(&target).await.is_ok_and(|it| it.is_active()) && Instant::now() < deadline {
-        sleep(POLL_INTERVAL).await;
-    }
+    await_recognition(&target, url).await;
     Ok(())
+}
+
+/// Waits until the new server has recognized its host. Until then, other commands would miss the operator or name the wrong host.
+async fn await_recognition(target: &Client, url: &str) {
+    let recognition = async {
+        while !(read_state(target).await.is_ok_and(|it| it.is_active())
+            && (copies::machines(target).await).is_ok_and(|it| is_only_own_host(&it, url)))
+        {
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    if timeout(RECOGNITION_TIMEOUT, recognition).await.is_err() {
+        Screen::remark(
+            "The new server has not recognized its host yet; check with `nico machines` that it can reach that machine.",
+        );
+    }
+}
+
+/// Whether the Machine at a URL says that it runs NICO, and the previous host no longer does.
+fn is_only_own_host(machines: &[Machine], url: &str) -> bool {
+    let url = url.parse::<http::Uri>().unwrap_or_default();
+    let own_hosts = machines.iter().filter(|it| it.runs_nico());
+    own_hosts
+        .map(|it| it.address().map(names::parse))
+        .eq([url.host().map(names::parse)])
 }
 
 /// The old server has acted since its data was read.
@@ -399,4 +422,46 @@ async fn ensure_remote_repositories(client: &Client) -> anyhow::Result<()> {
         );
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use nico_api::machine::conditions::RUNS_NICO;
+    use serde_json::json;
+
+    use super::*;
+
+    fn machine(address: &str, runs_nico: bool) -> Machine {
+        let condition = json!({
+            "type": RUNS_NICO,
+            "status": "True",
+            "reason": "OwnHost",
+            "message": "",
+            "lastTransitionTime": "2026-01-01T00:00:00Z",
+        });
+        let conditions = Vec::from_iter(runs_nico.then_some(condition));
+        let machine = json!({"metadata": {}, "spec": {"ipAddress": address}, "status": {"conditions": conditions}});
+        serde_json::from_value(machine).unwrap()
+    }
+
+    #[test]
+    fn a_new_server_has_recognized_its_host_once_no_other_machine_is_marked() {
+        for (address, url) in [
+            ("10.0.0.11", "https://10.0.0.11:6483"),
+            ("fd00::11", "https://[fd00::11]:6483/"),
+        ] {
+            for (is_new_marked, is_old_marked, expected) in [
+                (false, false, false),
+                (false, true, false),
+                (true, true, false),
+                (true, false, true),
+            ] {
+                let machines = [
+                    machine(address, is_new_marked),
+                    machine("10.0.0.1", is_old_marked),
+                ];
+                assert_eq!(is_only_own_host(&machines, url), expected, "{machines:?}");
+            }
+        }
+    }
 }

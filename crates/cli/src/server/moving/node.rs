@@ -6,9 +6,10 @@ use std::time::Duration;
 use anyhow::{Context, bail, ensure};
 use kube::api::ListParams;
 use kube::{Client, ResourceExt};
-use nico_api::kubernetes_cluster::Phase;
+use nico_api::kubernetes_cluster::conditions::ROLLING_OUT;
+use nico_api::kubernetes_cluster::{KubernetesClusterStatus, Phase};
 use nico_api::node_change::NodeChange;
-use nico_api::{KubernetesCluster, Machine, NixosConfiguration};
+use nico_api::{KubernetesCluster, Machine, NixosConfiguration, condition};
 use nico_enrolment::init::server_module;
 use nico_server::copies;
 use nico_server::moving::{ARRIVAL_FILE, Move, Stage};
@@ -27,7 +28,7 @@ pub(super) const DATA: &str = "/var/lib/nico/server";
 const UNIT: &str = "nico-server.service";
 
 const START_TIMEOUT: Duration = Duration::from_mins(2);
-/// Each look at a node that does not have the unit yet is a login.
+/// Each look at a node is a login.
 const DEPLOYMENT_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A node whose system has the server's unit.
@@ -200,7 +201,7 @@ async fn deploy(arguments: &Arguments, name: &str) -> anyhow::Result<String> {
     Ok(commit)
 }
 
-/// Waits until the node has the unit and has passed its health check. Returns the server's port.
+/// Waits until the node has the unit and its update has ended. Returns the server's port.
 async fn await_unit(
     source: &Management,
     cluster: &str,
@@ -209,6 +210,8 @@ async fn await_unit(
 ) -> anyhow::Result<u16> {
     let mut shown = String::new();
     loop {
+        // The unit is read first, so that the objects below show the update that has brought it. The node may be rebooting.
+        let port = port(source, name).await.ok().flatten();
         let configurations = source
             .api::<NixosConfiguration>()
             .list(&ListParams::default())
@@ -218,15 +221,14 @@ async fn await_unit(
             .filter(|it| it.spec.machine_ref.name == name);
         let is_changing =
             of_node.any(|it| NodeChange::without_previous(it).changing_since.is_some());
-        // A paused server ends no change. The node may also be rebooting.
-        let is_paused = read_state(&source.client).await?.stage().is_some();
-        if (is_paused || !is_changing)
-            && let Ok(Some(port)) = port(source, name).await
-        {
-            return Ok(port);
-        }
         let cluster = source.cluster(cluster).await?;
         let status = cluster.status.clone().unwrap_or_default();
+        let has_ended = !is_changing && !reports_update(&status, name);
+        // A paused server ends no update.
+        let is_paused = read_state(&source.client).await?.stage().is_some();
+        if let Some(port) = port.filter(|_| has_ended || is_paused) {
+            return Ok(port);
+        }
         let is_ours = (status.rollout.iter())
             .any(|it| commit.iter().all(|commit| it.target_commit == *commit));
         ensure!(
@@ -243,6 +245,13 @@ async fn await_unit(
         );
         sleep(DEPLOYMENT_POLL_INTERVAL).await;
     }
+}
+
+/// Whether the cluster's status shows the node's update as running. It does so for one more reconcile after the update's record has ended.
+fn reports_update(status: &KubernetesClusterStatus, name: &str) -> bool {
+    let mut in_progress = status.rollout.iter().flat_map(|it| &it.current);
+    // A rollout that was abandoned keeps its last list.
+    condition::is_true(&status.conditions, ROLLING_OUT) && in_progress.any(|it| it == name)
 }
 
 /// The port of the server's unit; `None` if the node has no such unit.
@@ -274,7 +283,32 @@ fn port_in(unit: &str) -> Option<u16> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
+
+    #[test]
+    fn only_a_running_update_of_the_node_itself_delays_the_move() {
+        for (is_rolling_out, current, expected) in [
+            ("True", json!(["w-01", "cp-01"]), true),
+            ("True", json!(["w-01"]), false),
+            ("True", json!([]), false),
+            ("False", json!(["cp-01"]), false),
+        ] {
+            let status = json!({
+                "conditions": [{
+                    "type": ROLLING_OUT,
+                    "status": is_rolling_out,
+                    "reason": "",
+                    "message": "",
+                    "lastTransitionTime": "2026-01-01T00:00:00Z",
+                }],
+                "rollout": {"targetCommit": "", "targetHash": "", "updated": 2, "total": 2, "current": current},
+            });
+            let status = serde_json::from_value(status).unwrap();
+            assert_eq!(reports_update(&status, "cp-01"), expected, "{status:?}");
+        }
+    }
 
     #[test]
     fn the_port_is_that_of_the_units_command() {
