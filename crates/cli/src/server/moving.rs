@@ -351,7 +351,7 @@ async fn hand_over(credentials: &Credentials, attempt: &Move, url: &str) -> anyh
     Ok(())
 }
 
-/// Waits until the new server has recognized its host. Until then, other commands would miss the operator or name the wrong host.
+/// Waits until the new server has recognized its host. Until then, other commands would report no operator, or the wrong host.
 async fn await_recognition(target: &Client, url: &str) {
     let recognition = async {
         while !(read_state(target).await.is_ok_and(|it| it.is_active())
@@ -367,7 +367,7 @@ async fn await_recognition(target: &Client, url: &str) {
     }
 }
 
-/// Whether the Machine at a URL says that it runs NICO, and the previous host no longer does.
+/// Whether the Machine at a URL is the only one that is marked as NICO's host. The previous host stays marked until it is probed.
 fn is_only_own_host(machines: &[Machine], url: &str) -> bool {
     let url = url.parse::<http::Uri>().unwrap_or_default();
     let own_hosts = machines.iter().filter(|it| it.runs_nico());

@@ -28,7 +28,7 @@ pub(super) const DATA: &str = "/var/lib/nico/server";
 const UNIT: &str = "nico-server.service";
 
 const START_TIMEOUT: Duration = Duration::from_mins(2);
-/// Each look at a node is a login.
+/// Each poll logs in to the node.
 const DEPLOYMENT_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A node whose system has the server's unit.
@@ -210,7 +210,8 @@ async fn await_unit(
 ) -> anyhow::Result<u16> {
     let mut shown = String::new();
     loop {
-        // The unit is read first, so that the objects below show the update that has brought it. The node may be rebooting.
+        // The unit is read first, so that the objects below already show the update that installed it.
+        // Errors are ignored, because the node may be rebooting.
         let port = port(source, name).await.ok().flatten();
         let configurations = source
             .api::<NixosConfiguration>()
@@ -224,7 +225,7 @@ async fn await_unit(
         let cluster = source.cluster(cluster).await?;
         let status = cluster.status.clone().unwrap_or_default();
         let has_ended = !is_changing && !reports_update(&status, name);
-        // A paused server ends no update.
+        // A paused server would never finish the update.
         let is_paused = read_state(&source.client).await?.stage().is_some();
         if let Some(port) = port.filter(|_| has_ended || is_paused) {
             return Ok(port);
@@ -247,10 +248,10 @@ async fn await_unit(
     }
 }
 
-/// Whether the cluster's status shows the node's update as running. It does so for one more reconcile after the update's record has ended.
+/// Whether the cluster's status lists the node's update as in progress. The status lags one reconcile behind the NixosConfiguration.
 fn reports_update(status: &KubernetesClusterStatus, name: &str) -> bool {
     let mut in_progress = status.rollout.iter().flat_map(|it| &it.current);
-    // A rollout that was abandoned keeps its last list.
+    // The list is stale if a new commit has made the rollout unnecessary.
     condition::is_true(&status.conditions, ROLLING_OUT) && in_progress.any(|it| it == name)
 }
 

@@ -70,7 +70,7 @@ pub(super) fn staying<'a>(
     let needed = webhook_pods(input, machine).into_iter();
     let needed = needed.filter(|it| it.reason_to_stay.is_some() && !is_final(machine));
     let needed = needed.map(|it| (it.pod, it.to_string()));
-    // It serves nobody, and this change may be what it needs to run again.
+    // A crashing Pod must not block the change that may fix it. A drain for good still waits, because the Pod would be lost.
     let may_stay = workloads::timeout(input).is_some() && !is_final(machine);
     let failing = view.pods.on(node).iter();
     let failing = failing.filter(|it| may_stay && fails_under_budget(view, node, it));

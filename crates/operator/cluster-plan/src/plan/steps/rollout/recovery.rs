@@ -108,8 +108,8 @@ fn keep(
     })
 }
 
-/// Whether this rollout answers for a shortage that an earlier update has left. It does once it can no longer be the fix: the
-/// drained Node and the Nodes of the unready Pods run its systems.
+/// Whether the current rollout takes over the wait for a workload from an earlier one. The current rollout may be the fix, so it
+/// takes over only once it has updated the drained Node and the Nodes of the unready Pods.
 fn is_inherited(cluster: &ClusterState<'_>, shortage: &Shortage<'_>) -> bool {
     let is_current = |name: &str| {
         let mut nodes = cluster.nodes.iter();
