@@ -1520,7 +1520,9 @@ spec:
                     before the next drain.
                   properties:
                     attempt:
-                      description: Hash that identifies the rollout that waits for the workload.
+                      description: >-
+                        Hash that identifies the rollout that waits for the workload. Empty until a
+                        rollout that has begun during the wait takes it over.
                       type: string
                     awaitedSince:
                       description: Time since which NICO has waited for the workload.

@@ -2018,7 +2018,9 @@ spec:
                     before the next drain.
                   properties:
                     attempt:
-                      description: Hash that identifies the rollout that waits for the workload.
+                      description: >-
+                        Hash that identifies the rollout that waits for the workload. Empty until a
+                        rollout that has begun during the wait takes it over.
                       type: string
                     awaitedSince:
                       description: Time since which NICO has waited for the workload.
@@ -4264,6 +4266,96 @@ spec:
                 description: Git commit that is applied.
                 nullable: true
                 type: string
+              beforePrevious:
+                description: >-
+                  The system from before `previous`, if the rollout of that one was superseded. A
+                  rollback to it needs no source either.
+                nullable: true
+                properties:
+                  commit:
+                    description: Git commit.
+                    type: string
+                  configurationHash:
+                    description: Hash (`sha256:…`) of all inputs that determine the system, except the commit.
+                    nullable: true
+                    type: string
+                  differences:
+                    description: |-
+                      The parts that differ from the running system: units, paths in `/etc`, and others such as `kernel`. Absent if
+                      that is unknown, or if there are more than 64.
+                    items:
+                      type: string
+                    nullable: true
+                    type: array
+                  kubernetesVersion:
+                    description: >-
+                      Kubernetes version in the closure, such as `1.31.4`. Absent if it cannot be
+                      determined.
+                    nullable: true
+                    type: string
+                  settings:
+                    description: >-
+                      The settings of a control plane node that differ from the running system, and
+                      act on the whole cluster.
+                    items:
+                      description: >-
+                        A setting of the distribution that differs between the running system and the
+                        staged one.
+                      properties:
+                        restartsWorkers:
+                          description: >-
+                            Whether workers read the setting from the control plane, and only when they
+                            start.
+                          type: boolean
+                        risk:
+                          description: >-
+                            Set if the setting cannot be changed node by node, so that the change needs an
+                            approval.
+                          nullable: true
+                          properties:
+                            consequence:
+                              description: What goes wrong if the setting is simply rolled out.
+                              type: string
+                            irreversible:
+                              description: >-
+                                Whether a rollback would destroy data. A node that fails is then not rolled
+                                back.
+                              type: boolean
+                            procedure:
+                              description: The right way to make the change.
+                              type: string
+                          required:
+                          - consequence
+                          - procedure
+                          type: object
+                        summary:
+                          description: >-
+                            The setting and its values, such as `secrets-encryption changes from false to
+                            true`.
+                          type: string
+                      required:
+                      - summary
+                      type: object
+                    type: array
+                  startupFiles:
+                    description: >-
+                      The changed files that Kubernetes reads only when it starts. It restarts for
+                      them in the node's turn.
+                    items:
+                      type: string
+                    type: array
+                  systemPath:
+                    description: Nix store path of the system.
+                    type: string
+                  unchanged:
+                    description: >-
+                      Whether the system and its host files are those that are applied, so that only
+                      the commit has to be recorded.
+                    type: boolean
+                required:
+                - commit
+                - systemPath
+                type: object
               conditions:
                 description: >-
                   Conditions `Ready`, `SourceReady`, `Evaluated`, `Built`, `Copied`, `Activated`,

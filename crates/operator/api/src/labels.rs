@@ -20,6 +20,11 @@ pub const FULL_INSTALLATION_APPLIED: &str = "nico.homystack.com/fullInstallation
 /// JSON. A node whose update fails is rolled back to this spec.
 pub const PREVIOUS_SPEC: &str = "nico.homystack.com/previous-spec";
 
+/// Annotation on a NixosConfiguration during an update: the machine's update before it, as JSON, if the rollout of that one
+/// never finished. If the node fails after its turn, a rollback undoes both.
+#[doc(hidden)]
+pub const SUPERSEDED_UPDATE: &str = "nico.homystack.com/superseded-update";
+
 /// Annotation on a NixosConfiguration: the time at which a rollout started to update the machine
 /// (RFC 3339). Removed when the update is complete and the Node is Ready.
 pub const CHANGING_SINCE: &str = "nico.homystack.com/changing-since";

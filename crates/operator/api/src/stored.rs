@@ -127,6 +127,7 @@ kinds! {
         "Switch all hosts on, and remove the annotation. Nothing is changed or repaired until then."
     ),
     UpdateSeconds in UPDATE_SECONDS => Ignore("the durations are only displayed"),
+    SupersededUpdate in SUPERSEDED_UPDATE => Ignore("a rollback undoes only the last update"),
     Boot in BOOT => Ignore("the machine still has to be identified and accepted"),
     GateRun in GATE_RUN => Ignore("the Job opens no gate, and is replaced"),
     Restart in RESTART => Ignore("as after a cancellation, no further node is restarted"),

@@ -111,7 +111,7 @@ pub(crate) fn active_spec<'a>(
 pub(crate) fn names(configuration: &NixosConfiguration, secret: &str) -> bool {
     references(&configuration.spec, secret) || {
         let record = NodeChange::of(configuration);
-        record.unreadable.is_some() || record.previous.is_some_and(|it| references(&it, secret))
+        record.unreadable.is_some() || record.earlier_specs().any(|it| references(it, secret))
     }
 }
 

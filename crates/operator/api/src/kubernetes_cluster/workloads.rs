@@ -20,7 +20,7 @@ pub struct DisturbedWorkload {
     pub revision: String,
     /// Name of the drained Node.
     pub node: String,
-    /// Hash that identifies the rollout that waits for the workload.
+    /// Hash that identifies the rollout that waits for the workload. Empty until a rollout that has begun during the wait takes it over.
     pub attempt: String,
     /// Whether the Node is drained for its update, so that the commit may be at fault.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

@@ -83,6 +83,9 @@ pub struct NixosConfigurationStatus {
     /// The system that was applied before the current update. A rollback to it needs no source.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub previous: Option<StagedSystem>,
+    /// The system from before `previous`, if the rollout of that one was superseded. A rollback to it needs no source either.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub before_previous: Option<StagedSystem>,
     /// The system of `onRemoveFlake`, which is staged before the machine leaves its cluster. Empty until then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reset: Option<StagedReset>,

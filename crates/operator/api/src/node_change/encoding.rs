@@ -16,7 +16,7 @@ use super::{Drain, Durations, Failure, Kind, NodeChange};
 use crate::labels::{
     ACTIVATION_TIMEOUT, APPROVED, CHANGING_SINCE, CORDONED, DRAINING_FOR, DRAINING_SINCE,
     FAILED_ROLLOUT, HEALTH_CHECK, NONDISRUPTIVE_GENERATION, PERMIT_EXPIRES, PREVIOUS_SPEC,
-    UPDATE_SECONDS, WATCH,
+    SUPERSEDED_UPDATE, UPDATE_SECONDS, WATCH,
 };
 
 use crate::machine_operation::OperationType;
@@ -71,12 +71,13 @@ impl NodeChange {
         };
         Self {
             previous: reader.record().map(Arc::new),
+            superseded: Stored::read(reader.annotations).valid().map(Arc::new),
             unreadable: reader.error,
             ..record
         }
     }
 
-    /// Like [`Self::of`], except for the previous spec, which is large: it lists every member of the cluster.
+    /// Like [`Self::of`], except for the earlier specs, which are large: they list every member of the cluster.
     pub fn without_previous(configuration: &NixosConfiguration) -> Self {
         Self {
             kind: if configuration.is_removal_approved() {
@@ -114,6 +115,7 @@ impl NodeChange {
         Self {
             kind: Kind::Update,
             previous: None,
+            superseded: None,
             permit: reader.read(PERMIT_EXPIRES, str::parse),
             changing_since: reader.read(CHANGING_SINCE, str::parse),
             activation_timeout: reader
@@ -139,6 +141,7 @@ impl NodeChange {
         let mut annotations = std::mem::take(object.annotations_mut());
         for (key, value) in [
             (PREVIOUS_SPEC, self.previous.as_deref().map(to_json)),
+            (SUPERSEDED_UPDATE, self.superseded.as_deref().map(to_json)),
             (PERMIT_EXPIRES, self.permit.map(|it| format!("{it:.0}"))),
             (CHANGING_SINCE, since.map(|it| it.to_string())),
             (

@@ -33,6 +33,9 @@ pub struct NodeChange {
     pub kind: Kind,
     /// The spec that the machine ran before the rollout, and to which it is rolled back.
     pub previous: Option<Arc<NixosConfigurationSpec>>,
+    /// The update that led to `previous`, if its rollout never finished.
+    #[doc(hidden)]
+    pub superseded: Option<Arc<SupersededUpdate>>,
     /// The time until which the result of the disruption check holds.
     pub permit: Option<Timestamp>,
     /// The time at which the host was told to act.
@@ -52,6 +55,27 @@ pub struct NodeChange {
 }
 
 impl Eq for NodeChange {}
+
+/// What is needed to undo a node's update whose rollout was superseded by another one.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct SupersededUpdate {
+    /// The spec that the machine ran before that update.
+    pub previous: NixosConfigurationSpec,
+    /// The cost of a return to that spec.
+    pub undo: health_check::Undo,
+    /// The major and minor version of the data of the node's etcd member before that update.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub etcd_version: Option<(u32, u32)>,
+    /// Whether that update had [`Effect::KeepsToken`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_token: bool,
+}
+
+impl stored::Record for SupersededUpdate {
+    const KIND: stored::Kind = stored::Kind::SupersededUpdate;
+}
 
 /// The kinds of changes that take a node out of service.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -212,6 +236,19 @@ impl NodeChange {
     /// A copy of the previous spec.
     pub fn previous(&self) -> Option<NixosConfigurationSpec> {
         self.previous.as_deref().cloned()
+    }
+
+    /// The specs to which a rollback may return the machine.
+    #[doc(hidden)]
+    pub fn earlier_specs(&self) -> impl Iterator<Item = &NixosConfigurationSpec> {
+        let oldest = self.superseded.as_deref().map(|it| &it.previous);
+        self.previous.as_deref().into_iter().chain(oldest)
+    }
+
+    /// Whether the current rollout has changed the machine's system, and has not only inherited an earlier update.
+    #[doc(hidden)]
+    pub fn has_own_update(&self) -> bool {
+        self.previous.is_some() && self.health_check.watch.iter().all(|it| !it.inherited)
     }
 
     /// Whether a rollout has left its previous spec, its failure or its watch.

@@ -6,6 +6,7 @@ use crate::{NixosConfiguration, labels};
 fn full() -> NodeChange {
     let time = Timestamp::from_second(1000).ok();
     let record = NodeChange {
+        superseded: Some(Arc::default()),
         permit: time,
         changing_since: time,
         activation_timeout: Some(Duration::from_secs(300)),
@@ -33,7 +34,7 @@ fn stored() -> NixosConfiguration {
 #[test]
 fn a_record_survives_a_round_trip_and_an_empty_one_leaves_nothing() {
     let mut configuration = stored();
-    assert_eq!(configuration.annotations().len(), 8);
+    assert_eq!(configuration.annotations().len(), 9);
     assert_eq!(NodeChange::of(&configuration), full());
     NodeChange::default().write_to(&mut configuration);
     assert_eq!(configuration.metadata.annotations, None);
@@ -49,10 +50,8 @@ fn every_malformed_annotation_that_decides_something_is_named() {
         let named = NodeChange::of(&configuration)
             .unreadable
             .map(|it| it.annotation);
-        assert_eq!(
-            named,
-            (key != labels::UPDATE_SECONDS).then_some(key.as_str())
-        );
+        let is_safe = [labels::UPDATE_SECONDS, labels::SUPERSEDED_UPDATE].contains(&key.as_str());
+        assert_eq!(named, (!is_safe).then_some(key.as_str()));
     }
 }
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::imports::{crates, source_files};
 
 /// The constants in `labels` that name the annotations of a change.
-const RECORD: [&str; 11] = [
+const RECORD: [&str; 12] = [
     "ACTIVATION_TIMEOUT",
     "CHANGING_SINCE",
     "CORDONED",
@@ -17,6 +17,7 @@ const RECORD: [&str; 11] = [
     "NONDISRUPTIVE_GENERATION",
     "PERMIT_EXPIRES",
     "PREVIOUS_SPEC",
+    "SUPERSEDED_UPDATE",
     "UPDATE_SECONDS",
 ];
 

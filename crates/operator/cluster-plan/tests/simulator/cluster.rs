@@ -49,6 +49,8 @@ pub(crate) struct Cluster {
     pub(crate) etcd_minor: Option<u32>,
     /// The machines that were healthy before and after their update in the current rollout.
     pub(crate) passed: BTreeSet<MachineName>,
+    /// The systems that machines ran before an update whose rollout another one has superseded.
+    pub(crate) before_superseded: BTreeMap<MachineName, usize>,
     /// Whether the faults have stopped, and the user has not pushed a fix since.
     pub(crate) may_get_fix: bool,
     pub(crate) operator: Operator,
@@ -180,6 +182,7 @@ impl Cluster {
             backup: None,
             etcd_minor: None,
             passed: BTreeSet::new(),
+            before_superseded: BTreeMap::new(),
             may_get_fix: false,
             operator: Operator::default(),
             is_gone: false,

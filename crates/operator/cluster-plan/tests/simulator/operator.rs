@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::KubernetesClusterStatus;
@@ -266,8 +267,7 @@ impl World {
             Action::DeleteConfiguration { name, .. } => {
                 let now = at(self.now);
                 if let Some(found) = self.clusters[number].configurations.get_mut(name) {
-                    let time = k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(now);
-                    found.metadata.deletion_timestamp = Some(time);
+                    found.metadata.deletion_timestamp = Some(Time(now));
                     let approval = (labels::REMOVAL_APPROVED.to_owned(), name.clone());
                     found.annotations_mut().extend([approval]);
                 }
@@ -469,6 +469,8 @@ impl World {
             }
         }
         stored.metadata.generation = Some(generation.unwrap_or(0) + i64::from(!is_same));
+        let created = existing.and_then(ResourceExt::creation_timestamp);
+        stored.metadata.creation_timestamp = created.or(Some(Time(at(self.now))));
         stored.metadata.deletion_timestamp =
             existing.and_then(|existing| existing.metadata.deletion_timestamp.clone());
         stored.status = existing.unwrap_or(configuration).status.clone();

@@ -188,11 +188,9 @@ impl<'a> Run<'a> {
                         self.progress
                             .record_running_system(self.inspect_host().await?.current);
                     }
-                    if NodeChange::without_previous(self.configuration)
-                        .changing_since
-                        .is_none()
-                    {
-                        self.progress.keep_as_previous();
+                    let record = NodeChange::of(self.configuration);
+                    if record.changing_since.is_none() {
+                        self.progress.keep_as_previous(record.superseded.as_deref());
                     }
                     self.progress.stage(staged, clock::now());
                     return Ok(self.write().await?);

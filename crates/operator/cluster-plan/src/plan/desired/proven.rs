@@ -84,9 +84,26 @@ impl<'a> Unproven<'a> {
         }
     }
 
+    /// Whether a machine has joined with the proven commit, and still runs it.
+    pub(crate) fn has_admitted(&self, machine: &MachineName) -> bool {
+        let proven_at = last(self.inventory.observed).and_then(|it| it.finished_at.clone());
+        self.inventory
+            .get(machine)
+            .configuration
+            .is_some_and(|existing| {
+                let mut applied = existing.status.iter().flat_map(|it| &it.applied_commit);
+                applied.any(|it| it == self.proven.as_str())
+                    && proven_at.is_some_and(|it| Some(it) < existing.creation_timestamp())
+            })
+    }
+
     /// Whether a node has passed the commit on behalf of a new machine with this role. A changed control plane counts for
     /// workers too, because they need its version and its settings.
+    ///
+    /// If NICO waits for workloads, a worker proves nothing until the rollout has ended: later drains move the Pods to it.
     fn has_passed_for(&self, role: Role) -> bool {
+        let cluster = &self.inventory.observed.cluster;
+        let awaits_workloads = cluster.spec.rollout().wait_for_workloads.is_some();
         let configurations = self.inventory.observed.configurations.values();
         let nodes = Vec::from_iter(configurations.filter(|it| has_run(it)));
         let has_passed = |node: &&NixosConfiguration| {
@@ -98,10 +115,15 @@ impl<'a> Unproven<'a> {
                 && NodeChange::without_previous(node).changing_since.is_none()
         };
         let is_example = |node: &&NixosConfiguration| {
-            let has_changed = || NodeChange::of(node).previous.is_some();
-            role_of(node) == role || (role_of(node) == Role::ControlPlane && has_changed())
+            let has_changed = || NodeChange::of(node).has_own_update();
+            match role_of(node) {
+                Role::ControlPlane => role == Role::ControlPlane || has_changed(),
+                Role::Worker => role == Role::Worker && !awaits_workloads,
+            }
         };
-        nodes.iter().all(has_passed) || nodes.iter().any(|it| has_passed(it) && is_example(it))
+        let mut disturbed = cluster.status.iter().flat_map(|it| &it.disturbed_workloads);
+        let have_all_passed = nodes.iter().all(has_passed) && !disturbed.any(|it| it.update);
+        have_all_passed || nodes.iter().any(|it| has_passed(it) && is_example(it))
     }
 }
 

@@ -67,6 +67,8 @@ pub struct MachineState {
     pub(crate) has_old_members: bool,
     /// Whether the machine joins with the last proven commit, in place of the desired one.
     pub(crate) joins_with_proven_commit: bool,
+    /// Whether the machine has activated that commit as its first, and still runs it.
+    pub(crate) has_joined_with_proven_commit: bool,
 
     /// The state of the machine's Node in the workload cluster.
     pub node: NodeState,
@@ -447,6 +449,7 @@ pub fn machine_state(
         runs_desired,
         has_old_members,
         joins_with_proven_commit: false,
+        has_joined_with_proven_commit: false,
         runs_commit: desired.is_some_and(|desired| Some(&desired.spec.reference) == applied),
 
         node,

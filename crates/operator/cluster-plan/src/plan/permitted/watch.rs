@@ -43,14 +43,11 @@ pub(crate) fn is_watched(node: &RolloutNode<'_>) -> bool {
 
 /// Whether another node of the machine's role has passed the commit as a harmless change. A late failure shows there first.
 pub(crate) fn covers(cluster: &ClusterState<'_>, machine: &MachineState) -> bool {
-    let mut peers = cluster.nodes.iter().filter(|it| {
-        it.is_beside(machine) && is_watched(it) && it.machine.record.previous.is_some()
-    });
-    peers.any(|it| {
-        it.machine
-            .watch()
-            .is_some_and(|it| it.undo == Undo::Harmless && !it.inherited)
-    })
+    let mut peers = cluster
+        .nodes
+        .iter()
+        .filter(|it| it.is_beside(machine) && is_watched(it) && it.machine.record.has_own_update());
+    peers.any(|peer| (peer.machine.watch()).is_some_and(|it| it.undo == Undo::Harmless))
 }
 
 fn is_silent(input: &RolloutInput<'_>, machine: &MachineState) -> bool {

@@ -91,7 +91,7 @@ pub(super) fn unavailable(
             counts(it)
                 && it.stage == Stage::Current
                 && it.machine.is_settled()
-                && it.machine.record.previous.is_some()
+                && it.machine.record.has_own_update()
         });
         // That makes waves of 1, 4, 16 and 64.
         if wave.len() > 3 * proven.len() {

@@ -3,6 +3,8 @@
 //!
 //! A drain first records each workload of its Node in the status. A workload has one record, so of two Nodes that share
 //! one, the second waits for the first.
+//!
+//! A rollout that begins during the wait may bring the fix. The record then belongs to no rollout until the new one takes it over.
 
 use std::fmt;
 use std::time::Duration;
@@ -17,6 +19,9 @@ use super::stage::Stage;
 use crate::observed::pods::{Replica, ReplicaState, Replicas};
 use crate::plan::known::baseline::is_exempt;
 use crate::plan::known::readiness::MachineState;
+
+/// The `attempt` of a record whose rollout was superseded before the wait had a result, until the new rollout takes it over.
+pub(crate) const IN_HANDOVER: &str = "";
 
 /// The state of a disturbed workload.
 #[derive(Clone, Copy, Debug)]
@@ -61,7 +66,7 @@ pub(crate) fn standing<'a>(
     };
     let is_overdue = (record.awaited_since.iter()).any(|it| has_elapsed(it.0, timeout, input.now));
     // A new commit may be the fix, and `nico reconcile` accepts the workload as it is.
-    if is_overdue && record.attempt != input.attempt {
+    if is_overdue && ![input.attempt, IN_HANDOVER].contains(&&*record.attempt) {
         return Standing::Released;
     }
     let view = input.workload.view();
@@ -113,14 +118,39 @@ pub(crate) fn wait_for(input: &RolloutInput<'_>, record: &DisturbedWorkload) -> 
     }
 }
 
+/// Whether a new rollout may repair a workload on this machine: its Node was drained, or has a Pod that is not going to start.
+fn may_repair(
+    input: &RolloutInput<'_>,
+    machine: &MachineState,
+    record: &DisturbedWorkload,
+) -> bool {
+    let Standing::Short(shortage) = standing(input, record) else {
+        return record.attempt != input.attempt && machine.has_node_named(&record.node);
+    };
+    let broken = shortage.unready().filter(|it| !is_starting(input, it));
+    let mut nodes = broken
+        .filter_map(|it| it.node.as_ref())
+        .chain([&record.node]);
+    record.attempt != input.attempt && nodes.any(|it| machine.has_node_named(it))
+}
+
+/// Whether the machine's update may be the fix for a workload that an earlier rollout has left unavailable.
+pub(crate) fn awaits_fix(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
+    let mut records = input.disturbed.iter();
+    records.any(|it| wait_for(input, it).is_some() && may_repair(input, machine, it))
+}
+
 /// Blocks the drain of a machine while a workload has not recovered from a drain that has ended.
 ///
-/// A Node does not wait for its own drain while that lasts. Nor does it with a new commit, which may be the fix.
+/// A Node does not wait for its own drain while that lasts, nor for a workload that its update may repair. Other Nodes keep a new
+/// rollout from reaching that one for no longer than the timeout.
 pub(super) fn blocker(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
     let input = cluster.input;
     let is_excused = |record: &DisturbedWorkload| {
-        let is_own = drained(input, record).is_some_and(|it| it.machine == machine.machine);
-        is_own && (machine.drain().is_some() || record.attempt != input.attempt)
+        let is_own_drain = machine.has_node_named(&record.node) && machine.drain().is_some();
+        let delays_fix = record.attempt == IN_HANDOVER
+            && matches!(standing(input, record), Standing::Short(it) if it.is_overdue && it.awaits_updates(cluster));
+        is_own_drain || delays_fix || may_repair(input, machine, record)
     };
     let awaited = input.disturbed.iter();
     let awaited = awaited.filter(|it| !is_out_of_service(cluster, it) && !is_excused(it));
@@ -128,17 +158,16 @@ pub(super) fn blocker(cluster: &ClusterState<'_>, machine: &MachineState) -> Opt
     blockers.min_by_key(|it| !matches!(it, Blocker::WorkloadUnavailable(_)))
 }
 
-/// The records of this rollout's updates.
-pub(crate) fn of_rollout<'a>(
+/// The records of drains for an update, in this rollout or in one that it has superseded.
+pub(crate) fn of_updates<'a>(
     input: &'a RolloutInput<'a>,
 ) -> impl Iterator<Item = &'a DisturbedWorkload> {
-    let records = input.disturbed.iter();
-    records.filter(|it| it.update && it.attempt == input.attempt)
+    input.disturbed.iter().filter(|it| it.update)
 }
 
-/// Whether the rollout cannot end yet, because a workload has not recovered from one of its updates.
+/// Whether the rollout cannot end yet, because a workload has not recovered from an update.
 pub(crate) fn is_undecided(cluster: &ClusterState<'_>) -> bool {
-    of_rollout(cluster.input).any(|record| wait_for(cluster.input, record).is_some())
+    of_updates(cluster.input).any(|record| wait_for(cluster.input, record).is_some())
 }
 
 impl<'a> Shortage<'a> {
@@ -146,6 +175,15 @@ impl<'a> Shortage<'a> {
     pub(crate) fn unready(&self) -> impl Iterator<Item = &'a Replica> + Clone {
         let pods = self.replicas.pods.iter();
         pods.filter(|it| it.state != ReplicaState::Ready)
+    }
+
+    /// Whether the rollout has yet to update the drained Node, or the Node of an unready Pod.
+    pub(crate) fn awaits_updates(&self, cluster: &ClusterState<'_>) -> bool {
+        let of_unready = self.unready().filter_map(|it| it.node.as_ref());
+        of_unready.chain([&self.record.node]).any(|name| {
+            let mut nodes = cluster.nodes.iter();
+            nodes.any(|it| it.stage.is_part_of_rollout() && it.machine.has_node_named(name))
+        })
     }
 
     /// Whether all that the workload lacks is room on a Node.

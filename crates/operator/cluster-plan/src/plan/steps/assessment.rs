@@ -199,6 +199,7 @@ fn assess_with(
             let mut state =
                 readiness::machine_state(inventory, name, *role, desired.get(name)).at(now);
             state.joins_with_proven_commit = with_proven_commit.contains(&name);
+            state.has_joined_with_proven_commit = unproven.iter().any(|it| it.has_admitted(name));
             // Without the desired revision, only the commit shows that a machine is being rolled back.
             if desired_state.is_none() && state.record.failure.is_some() {
                 let commit = inventory

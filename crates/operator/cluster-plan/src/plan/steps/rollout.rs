@@ -12,7 +12,8 @@
 //!   their [`health`] check
 //! - [`evictions`], [`left`]: the Pods that a drain keeps, holds back or waits for; [`recovery`]: their workloads afterwards
 //! - [`turns`]: the next machines; [`permits`]: operations, and changes that are late
-//! - [`failure`]: failed updates; [`blame`], [`late_failures`]: those found later; [`state`]: the state of the rollout
+//! - [`failure`]: failed updates; [`blame`], [`late_failures`]: those found later, which also undo a [`superseded`] update
+//! - [`state`]: the state of the rollout
 //! - [`joining`], [`join_operations`], [`leftovers`], [`reconfigure`]: new machines, and their join targets
 //! - [`membership`], [`defragmenting`]: the changes of etcd
 //! - [`trials`]: the verdict on a system that has booted once
@@ -48,6 +49,7 @@ mod replaced;
 mod restarts;
 mod side_effects;
 mod state;
+mod superseded;
 mod trials;
 mod turns;
 mod update;

@@ -9,11 +9,13 @@ use nico_cluster_plan::plan::Plan;
 use super::members;
 use super::waits::begins;
 use crate::cluster::Cluster;
+use crate::commits::systems;
 use crate::configuration::machine_of;
 use crate::world::World;
 
 /// Follows the machines that have passed the current rollout.
 pub(crate) fn note(cluster: &mut Cluster, action: &Action) {
+    note_superseded(cluster, action);
     match action {
         Action::CompleteUpdate(it) => {
             let record = cluster
@@ -34,6 +36,54 @@ pub(crate) fn note(cluster: &mut Cluster, action: &Action) {
             cluster.passed.remove(&machine_of(it));
         }
         _ => {}
+    }
+}
+
+/// Follows the updates that a machine has passed, but whose rollout another one has superseded.
+fn note_superseded(cluster: &mut Cluster, action: &Action) {
+    let Action::StageConfiguration(staged) = action else {
+        return;
+    };
+    let machine = machine_of(staged);
+    let running = cluster.configuration_of(&machine);
+    let Some(running) = running.filter(|it| !it.spec.hold) else {
+        return;
+    };
+    let record = NodeChange::of(running);
+    if record.changing_since.is_some() {
+        return;
+    }
+    let is_unfinished = record
+        .health_check
+        .watch
+        .is_some_and(|it| it.until.is_none());
+    match record.previous.filter(|_| is_unfinished) {
+        Some(previous) => cluster
+            .before_superseded
+            .insert(machine, systems(&previous.reference)),
+        None => cluster.before_superseded.remove(&machine),
+    };
+}
+
+/// A node that fails after its turn does not return to the unproven system of a superseded rollout, unless that cannot be undone.
+fn rollback_undoes_superseded(world: &World, number: usize, action: &Action) -> Result<(), String> {
+    let Action::RollBackConfiguration { configuration, .. } = action else {
+        return Ok(());
+    };
+    let (cluster, machine) = (&world.clusters[number], machine_of(configuration));
+    let stored = cluster.configuration_of(&machine).map(NodeChange::of);
+    let is_after_turn = stored.is_some_and(|it| it.changing_since.is_none());
+    let Some(&expected) = cluster.before_superseded.get(&machine) else {
+        return Ok(());
+    };
+    let actual = systems(&configuration.spec.reference);
+    let [old, new] =
+        [expected, actual].map(|it| (world.commits[it].minor, world.commits[it].setting));
+    match is_after_turn && old == new && actual != expected {
+        true => Err(format!(
+            "{machine} is rolled back to {actual}, whose rollout never finished, and not to {expected}"
+        )),
+        false => Ok(()),
     }
 }
 
@@ -74,6 +124,7 @@ pub(super) fn of_plan(
 ) -> Result<(), String> {
     for action in &plan.actions {
         rollback_can_read_etcd(world, number, observed, action)?;
+        rollback_undoes_superseded(world, number, action)?;
         let Action::UpdateConfiguration(update) = action else {
             continue;
         };

@@ -25,12 +25,10 @@ fn holder(world: &mut World, kind: Kind) -> &mut BTreeMap<String, String> {
         Stop | Rollback | Restart | Override | ApprovedSettings | SyncedFields | GateRun => {
             cluster.object.annotations_mut()
         }
-        PreviousSpec | FailedRollout | HealthCheck | Watch | UpdateSeconds => cluster
-            .configurations
-            .values_mut()
-            .last()
-            .unwrap()
-            .annotations_mut(),
+        PreviousSpec | SupersededUpdate | FailedRollout | HealthCheck | Watch | UpdateSeconds => {
+            let configuration = cluster.configurations.values_mut().last();
+            configuration.unwrap().annotations_mut()
+        }
         PowerSwitch | Remediation | Restore | Boot => {
             Arc::make_mut(world.machines.values_mut().last().unwrap()).annotations_mut()
         }

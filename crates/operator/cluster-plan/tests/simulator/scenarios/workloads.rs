@@ -1,11 +1,12 @@
 //! Clusters that are not empty.
 
-use nico_api::kubernetes_cluster::{HistoryResult, KubernetesClusterStatus};
+use nico_api::kubernetes_cluster::{HistoryResult, KubernetesClusterStatus, RolloutOrder};
 use nico_api::node_change::FailedStep;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed};
 
-use super::{K3s, push_that_breaks, world_after};
+use super::power::play;
+use super::{K3s, push_that_breaks, run, world_after};
 use crate::commits::{Part, systems};
 use crate::events::{Component, Event, Quality, Setup};
 use crate::world::workloads::{Admission, Application, Workloads};
@@ -23,6 +24,7 @@ fn application(replicas: usize, start: i64) -> Application {
 /// A cluster with the settings of `nico init`, whose applications are ready.
 fn cluster_with(workers: usize, budget: usize, applications: &[Application], room: usize) -> World {
     let mut setup = Setup::one_cluster(K3s, 1, workers);
+    setup.spare = 1;
     (
         setup.clusters[0].budget,
         setup.clusters[0].taints_control_planes,
@@ -53,7 +55,8 @@ fn run_until(world: &mut World, crash: usize, has_ended: impl Fn(&World) -> bool
         if has_ended(world) {
             return;
         }
-        if round % crash == 0 {
+        // Later restarts would only push the cause of a standstill out of the log.
+        if round % crash == 0 && round < 100 * crash {
             world.apply_event(&Event::Crash(0)).unwrap();
         }
     }
@@ -69,6 +72,11 @@ fn is_idle(world: &World) -> bool {
     let mut nodes = world.clusters[0].nodes.values();
     nodes.all(|it| it.drain.is_none())
         && status(world).rollout.iter().all(|it| it.current.is_empty())
+}
+
+fn has_rebooted(world: &World) -> bool {
+    let mut members = world.clusters[0].nodes.keys();
+    members.all(|it| world.hosts[it].boots == 1)
 }
 
 fn waits(world: &World) -> bool {
@@ -111,7 +119,7 @@ proptest! {
         if reboots {
             world.apply_event(&Event::Upkeep(0, Upkeep::Restart { reboot: true })).unwrap();
             run_until(&mut world, crash, |it| status(it).restart.is_some_and(|it| it.pending.is_empty()));
-            assert!(world.hosts.values().all(|it| it.boots == 1), "{}", world.recent_log());
+            assert!(has_rebooted(&world), "{}", world.recent_log());
         } else {
             world.apply_event(&Event::Change(0, Part::Kernel, Quality::Good)).unwrap();
             run_until(&mut world, crash, has_result);
@@ -146,30 +154,115 @@ fn a_commit_under_which_pods_crash_is_rolled_back_wherever_they_land() {
     }
 }
 
+/// What begins another rollout. The first four keep the mistake of the commit before.
+#[derive(Clone, Copy, Debug)]
+enum Interruption {
+    Retry,
+    NewWorker,
+    HarmlessCommit,
+    DisruptiveCommit,
+    Revert,
+    Fix,
+}
+
+impl Interruption {
+    fn event(self, world: &World) -> Event {
+        let quality = world.commits[world.clusters[0].head].quality;
+        match self {
+            Self::Retry => Event::Retry(0),
+            Self::NewWorker => Event::Scale(0, world.hosts.len() - 1),
+            Self::HarmlessCommit => Event::Change(0, Part::Motd, quality),
+            Self::DisruptiveCommit => Event::Push(0, quality),
+            Self::Revert => Event::Revert(0),
+            Self::Fix => Event::Push(0, Quality::Good),
+        }
+    }
+}
+
+fn any_interruptions() -> impl Strategy<Value = Vec<(usize, Interruption)>> {
+    use Interruption::*;
+    let kinds = vec![
+        Retry,
+        NewWorker,
+        HarmlessCommit,
+        DisruptiveCommit,
+        Revert,
+        Fix,
+    ];
+    prop::collection::vec((0..40_usize, prop::sample::select(kinds)), 1..4)
+}
+
+/// Pushes a commit under which Pods crash. Each interruption follows after its number of rounds, before any wait has timed out.
+fn supersede_bad_rollout(mut world: World, interruptions: &[(usize, Interruption)], crash: usize) {
+    let bad = push_that_breaks(Component::Workload, 0);
+    world.apply_event(&bad).unwrap();
+    for &(rounds, interruption) in interruptions {
+        let events = [run(rounds, 5), interruption.event(&world), run(2, 5)];
+        play(&mut world, &events);
+    }
+    run_until(&mut world, crash, |it| {
+        assert!(it.ready_replicas(0, 0) > 0, "{}", it.recent_log());
+        has_result(it) && is_available(it) && is_idle(it)
+    });
+    let step = status(&world).history[0].failure.as_ref().map(|it| it.step);
+    let is_fixed = matches!(world.commits[world.clusters[0].head].quality, Quality::Good);
+    let expected = (!is_fixed).then_some(FailedStep::Workloads);
+    assert_eq!(step, expected, "{}", world.recent_log());
+}
+
 #[test]
-fn a_rollout_that_begins_during_the_wait_fails_unless_it_brings_the_fix() {
+fn a_rollout_that_supersedes_a_bad_one_undoes_it_unless_it_brings_the_fix() {
+    use Interruption::*;
+    for (has_local_volumes, interruptions) in [
+        (true, &[(20, Retry)][..]),
+        (true, &[(20, Revert)]),
+        (true, &[(20, DisruptiveCommit), (20, NewWorker)]),
+        // The new worker gets the bad commit only in its turn, and with a way back.
+        (false, &[(0, NewWorker)]),
+        (false, &[(15, NewWorker)]),
+    ] {
+        let application = Application {
+            has_local_volumes,
+            ..application(3, 10)
+        };
+        supersede_bad_rollout(cluster_with(3, 1, &[application], 9), interruptions, 7);
+    }
+}
+
+proptest! {
+    #![proptest_config(Config { cases: 8, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
+
+    #[test]
+    fn rollouts_that_supersede_a_bad_one_end_with_the_application_ready(
+        (replicas, has_local_volumes, has_budget) in (2..4_usize, any::<bool>(), any::<bool>()),
+        workers in 3..5_usize,
+        interruptions in any_interruptions(),
+        crash in 3..40_usize,
+    ) {
+        let application = Application { has_local_volumes, has_budget, ..application(replicas, 10) };
+        supersede_bad_rollout(cluster_with(workers, 1, &[application], 9), &interruptions, crash);
+    }
+}
+
+#[test]
+fn a_wait_that_times_out_before_the_next_rollout_reaches_the_node_still_stops_that_rollout() {
     let pinned = Application {
         has_local_volumes: true,
         ..application(2, 10)
     };
-    for (event, failed_step) in [
-        (Event::Retry(0), Some(FailedStep::Workloads)),
-        (Event::Revert(0), None),
-    ] {
-        let mut world = cluster_with(2, 1, std::slice::from_ref(&pinned), 9);
-        world
-            .apply_event(&push_that_breaks(Component::Workload, 0))
-            .unwrap();
-        run_until(&mut world, 7, waits);
-        world.round(60).unwrap();
-        world.apply_event(&event).unwrap();
-        run_until(&mut world, 7, |it| {
-            assert!(it.ready_replicas(0, 0) > 0, "{}", it.recent_log());
-            has_result(it) && is_available(it) && is_idle(it)
-        });
-        let failure = status(&world).history[0].failure.clone();
-        assert_eq!(failure.map(|it| it.step), failed_step);
-    }
+    let mut world = cluster_with(2, 1, &[pinned], 9);
+    let bad = push_that_breaks(Component::Workload, 0);
+    world.apply_event(&bad).unwrap();
+    run_until(&mut world, 7, waits);
+    let strategy = world.clusters[0].object.spec.rollout.as_mut().unwrap();
+    strategy.order = RolloutOrder::ControlPlaneFirst;
+    world.apply_event(&bad).unwrap();
+    run_until(&mut world, 7, |it| {
+        assert!(it.ready_replicas(0, 0) > 0, "{}", it.recent_log());
+        has_result(it) && is_available(it) && is_idle(it)
+    });
+    let failure = status(&world).history[0].failure.clone();
+    assert_eq!(failure.map(|it| it.step), Some(FailedStep::Workloads));
 }
 
 #[test]
@@ -201,9 +294,7 @@ fn a_reboot_does_not_wait_for_the_workload_that_its_own_drain_has_disturbed() {
     let mut world = cluster_with(2, 1, &[pinned], 9);
     let reboot = Event::Upkeep(0, Upkeep::Restart { reboot: true });
     world.apply_event(&reboot).unwrap();
-    run_until(&mut world, 50, |it| {
-        it.hosts.values().all(|host| host.boots == 1) && is_available(it)
-    });
+    run_until(&mut world, 50, |it| has_rebooted(it) && is_available(it));
     // Each of the two replicas was replaced once.
     assert_eq!(
         world.clusters[0].workloads.created,

@@ -193,9 +193,14 @@ impl Apply {
     fn stored_record(&self) -> Option<StagedSystem> {
         let (status, desired) = (self.progress.status(), &self.desired);
         let applied = self.progress.applied_system();
-        let mut stored = [&status.staged, &applied, &status.previous]
-            .into_iter()
-            .flatten();
+        let mut stored = [
+            &status.staged,
+            &applied,
+            &status.previous,
+            &status.before_previous,
+        ]
+        .into_iter()
+        .flatten();
         let record = stored.find(|record| {
             let mut hash = record.configuration_hash.iter();
             record.commit == desired.commit.as_str()

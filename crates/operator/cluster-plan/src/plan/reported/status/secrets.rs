@@ -34,9 +34,8 @@ impl Report<'_> {
         let conditions = cluster.status.as_ref().map_or(&[][..], |it| &it.conditions);
         let is_migrating = !condition::is_true(conditions, SECRETS_PROTECTED);
         let is_pending = |configuration: &&NixosConfiguration| {
-            let previous = || NodeChange::of(configuration).previous();
             exposes(&configuration.spec)
-                || is_migrating && previous().is_some_and(|spec| exposes(&spec))
+                || is_migrating && NodeChange::of(configuration).earlier_specs().any(exposes)
         };
         let configurations = &self.observed.configurations;
         let pending = configurations.values().filter(is_pending).count();

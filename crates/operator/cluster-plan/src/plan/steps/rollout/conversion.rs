@@ -3,6 +3,7 @@
 //! Only the steps that begin a change need the desired configuration. All others start from the stored one.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
@@ -14,12 +15,13 @@ use nico_api::node_change::{Durations, Failure, NodeChange};
 use nico_api::remediation::{Record, Step};
 use nico_api::{NixosConfiguration, NixosConfigurationSpec, labels};
 
-use super::{Move, Repair, RolloutPlan};
+use super::{Move, Repair, RolloutPlan, superseded};
 use crate::action::Action;
 use crate::plan::desired::configuration::{is_same_revision, with_metadata, without_user_fields};
 use crate::plan::known::inventory::{Inventory, MachineView};
 use crate::plan::known::place::role_of;
 use crate::plan::known::progress::has_run;
+use crate::plan::known::readiness::machine_state;
 use crate::plan::known::token;
 use crate::plan::permitted::blocker::{Blocked, Blocker};
 use crate::plan::permitted::disruption::Permit;
@@ -147,31 +149,15 @@ impl Conversion<'_> {
                 Action::UpdateConfiguration(self.write(self.desired(false)?, begun())?)
             }
             // The desired spec may have another join target, which has to pass the disruption check.
-            Move::Unstage => Action::UpdateConfiguration(self.write(self.previous()?, empty())?),
+            Move::Unstage => {
+                let record = superseded::merge(empty(), self.record()?.superseded.as_deref());
+                Action::UpdateConfiguration(self.write(self.previous()?, record)?)
+            }
             Move::UpdateJoinTarget(_) => {
                 Action::UpdateJoinTarget(self.write(self.desired(false)?, self.record()?)?)
             }
-            Move::Record => Action::UpdateConfiguration(self.write(
-                NixosConfigurationSpec {
-                    hold: false,
-                    ..self.current()?
-                },
-                NodeChange {
-                    health_check: self.watch(self.record()?.health_check),
-                    ..empty()
-                },
-            )?),
-            Move::Stage => {
-                let mut record = NodeChange {
-                    failure: None,
-                    ..record_before_change(self.view.configuration, self.record()?)
-                };
-                // The watch after an earlier rollout must not delay this one.
-                if (record.health_check.watch.iter()).any(|it| it.until.is_some()) {
-                    record.health_check = HealthCheck::default();
-                }
-                Action::StageConfiguration(self.write(self.desired(true)?, record)?)
-            }
+            Move::Record => self.keep_system()?,
+            Move::Stage => self.stage()?,
             Move::Activate(check, _) => {
                 let mut record = NodeChange {
                     changing_since: Some(self.now),
@@ -205,32 +191,7 @@ impl Conversion<'_> {
                 };
                 Action::RecordHealth(self.write(self.current()?, record)?)
             }
-            Move::Complete => {
-                let NodeChange {
-                    previous,
-                    failure,
-                    health_check,
-                    ..
-                } = self.record()?;
-                // A node that was compared may still be blamed.
-                let is_reversible = !health_check.effects.contains(&Effect::Irreversible);
-                let previous = previous.filter(|_| {
-                    health_check.before.is_some() && failure.is_none() && is_reversible
-                });
-                Action::CompleteUpdate(self.write(
-                    self.current()?,
-                    NodeChange {
-                        health_check: if failure.is_none() {
-                            self.watch(health_check)
-                        } else {
-                            HealthCheck::default()
-                        },
-                        previous,
-                        failure,
-                        ..empty()
-                    },
-                )?)
-            }
+            Move::Complete => self.complete()?,
             Move::ForgetPrevious => {
                 Action::ForgetPreviousSpec(self.write(self.current()?, empty())?)
             }
@@ -319,6 +280,65 @@ impl Conversion<'_> {
             },
             Move::Act(action) => action.clone(),
         })
+    }
+
+    fn stage(&self) -> Result<Action, Blocker> {
+        let mut record = self.record()?;
+        let running = self.view.configuration;
+        if let Some(running) = running.filter(|it| becomes_previous(it, &record)) {
+            // Most machines have no earlier update, and need no second assessment.
+            let state = (record.previous.is_some())
+                .then(|| machine_state(self.inventory, self.machine, role_of(running), None));
+            record.superseded = state.as_ref().and_then(superseded::set_aside).map(Arc::new);
+            record = record.with_previous(&without_user_fields(&running.spec));
+        }
+        record.failure = None;
+        // The watch after an earlier rollout must not delay this one.
+        if (record.health_check.watch.iter()).any(|it| it.until.is_some()) {
+            record.health_check = HealthCheck::default();
+        }
+        let configuration = self.write(self.desired(true)?, record)?;
+        Ok(Action::StageConfiguration(configuration))
+    }
+
+    /// Accepts a staged revision whose system the host already runs.
+    fn keep_system(&self) -> Result<Action, Blocker> {
+        let stored = self.record()?;
+        let mut record = NodeChange {
+            health_check: self.watch(stored.health_check),
+            ..NodeChange::default()
+        };
+        if let Some(watch) = &mut record.health_check.watch {
+            watch.inherited = true;
+        }
+        let spec = NixosConfigurationSpec {
+            hold: false,
+            ..self.current()?
+        };
+        let record = superseded::merge(record, stored.superseded.as_deref());
+        Ok(Action::UpdateConfiguration(self.write(spec, record)?))
+    }
+
+    fn complete(&self) -> Result<Action, Blocker> {
+        let (current, stored) = (self.current()?, self.record()?);
+        let mut record = NodeChange {
+            failure: stored.failure.clone(),
+            ..NodeChange::default()
+        };
+        let is_reversible = !stored.has(Effect::Irreversible);
+        let has_way_back = if stored.failure.is_some() {
+            // A node that was rolled back runs the system of the superseded update again.
+            (stored.previous.iter()).any(|previous| is_same_revision(previous, &current))
+        } else {
+            // A node that was compared may still be blamed.
+            let was_compared = stored.health_check.before.is_some();
+            record.previous = stored.previous.filter(|_| was_compared && is_reversible);
+            record.health_check = self.watch(stored.health_check);
+            is_reversible
+        };
+        let earlier = stored.superseded.as_deref().filter(|_| has_way_back);
+        let record = superseded::merge(record, earlier);
+        Ok(Action::CompleteUpdate(self.write(current, record)?))
     }
 
     fn roll_back(&self, failure: &Failure) -> Result<Action, Blocker> {
@@ -471,17 +491,10 @@ fn mark_as_restored(configuration: &mut NixosConfiguration) {
         .insert(labels::RESTORED.to_owned(), "true".to_owned());
 }
 
-/// The record for a configuration whose spec is about to change: the spec that the machine
-/// last ran and, if a change is in progress, the start time of that change.
-fn record_before_change(existing: Option<&NixosConfiguration>, record: NodeChange) -> NodeChange {
-    let Some(existing) = existing else {
-        return NodeChange::default();
-    };
-    // A spec with `hold` was never activated, so the machine does not run it.
-    if existing.spec.hold || (record.changing_since.is_some() && record.previous.is_some()) {
-        return record;
-    }
-    record.with_previous(&without_user_fields(&existing.spec))
+/// Whether staging another revision makes the current spec the previous one. A spec with `hold` was never activated, and an update
+/// in progress keeps the spec from before it.
+fn becomes_previous(existing: &NixosConfiguration, record: &NodeChange) -> bool {
+    !existing.spec.hold && (record.changing_since.is_none() || record.previous.is_none())
 }
 
 #[cfg(test)]
@@ -520,8 +533,8 @@ mod tests {
         for (hold, is_previous) in [(false, true), (true, false)] {
             let mut existing = NixosConfiguration::default();
             existing.spec.hold = hold;
-            let record = record_before_change(Some(&existing), NodeChange::default());
-            assert_eq!(record.previous().is_some(), is_previous, "hold: {hold}");
+            let actual = becomes_previous(&existing, &NodeChange::default());
+            assert_eq!(actual, is_previous, "hold: {hold}");
         }
     }
 }

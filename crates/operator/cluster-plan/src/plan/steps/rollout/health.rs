@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use nico_api::duration::has_elapsed;
 use nico_api::node_change::health_check::{HealthCheck, Phase, Sample, Undo, Watch};
 
 use super::drain;
@@ -104,6 +105,20 @@ pub(super) fn unfinished(input: &RolloutInput<'_>, machine: &MachineState) -> Op
             .phase
             .is_lease_overdue(input.strategy.min_healthy_time.into(), input.now);
     is_on_track.then(|| waiting(input, machine, check))
+}
+
+/// Blocks the first update of a machine that has joined with the proven commit, while its Node is starting. The update would
+/// otherwise count as a repair, which waits for no turn and is not rolled back later.
+pub(super) fn starting(input: &RolloutInput<'_>, machine: &MachineState) -> Option<Blocker> {
+    let is_starting = machine.has_joined_with_proven_commit
+        && machine.record.changing_since.is_none()
+        && !machine.join.is_needed
+        && input.is_reachable()
+        && machine.facts.is_down();
+    let timeout = input.strategy.node_ready_timeout.into();
+    let has_time = !has_elapsed(machine.host.applied_at?, timeout, input.now);
+    let cause = machine.waits_for().filter(|_| is_starting && has_time);
+    cause.map(Blocker::NodeUnhealthy)
 }
 
 /// A warning for each running health check that skips a test.

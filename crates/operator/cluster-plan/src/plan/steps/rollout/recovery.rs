@@ -13,7 +13,7 @@ use crate::plan::known::baseline::is_exempt;
 use crate::plan::known::readiness::MachineState;
 use crate::plan::permitted::cluster::{ClusterState, RolloutNode};
 use crate::plan::permitted::watch;
-use crate::plan::permitted::workloads::{self, Shortage, Standing, is_starting};
+use crate::plan::permitted::workloads::{self, IN_HANDOVER, Shortage, Standing, is_starting};
 
 /// The workloads that the drain of a machine has to record, each with its ready Pods there.
 pub(super) fn to_record<'a>(
@@ -95,11 +95,14 @@ fn keep(
             !is_drained || machine.is_some_and(|it| evictions::keeps_replica(input, it, record))
         }
     };
-    // A workload gets its whole time again after an outage.
+    // A workload gets its whole time again after an outage, and after a rollout that may have repaired it.
     let since = record.awaited_since.clone().unwrap_or(Time(input.now));
-    let attempt = match standing {
-        Standing::Short(shortage) if is_inherited(cluster, &shortage) => input.attempt,
-        _ => &record.attempt,
+    let (attempt, since) = match standing {
+        _ if record.attempt == input.attempt => (input.attempt, since),
+        Standing::Short(shortage) if is_inherited(cluster, &shortage) => {
+            (input.attempt, Time(input.now))
+        }
+        _ => (IN_HANDOVER, since),
     };
     Some(DisturbedWorkload {
         attempt: attempt.to_owned(),
@@ -108,15 +111,16 @@ fn keep(
     })
 }
 
-/// Whether the current rollout takes over the wait for a workload from an earlier one. The current rollout may be the fix, so it
-/// takes over only once it has updated the drained Node and the Nodes of the unready Pods.
+/// Whether the current rollout takes over the wait for a workload from an earlier one.
+///
+/// The current rollout may be the fix, so it first updates the drained Node and the Nodes of the unready Pods. It takes over
+/// earlier if one of its drains has to keep the workload's last replica, and so cannot go on without a result.
 fn is_inherited(cluster: &ClusterState<'_>, shortage: &Shortage<'_>) -> bool {
-    let is_current = |name: &str| {
-        let mut nodes = cluster.nodes.iter();
-        nodes.any(|it| it.stage == Stage::Current && it.machine.has_node_named(name))
-    };
-    let mut of_unready = shortage.unready().filter_map(|it| it.node.as_deref());
-    shortage.record.update && is_current(&shortage.record.node) && of_unready.all(is_current)
+    let (input, record) = (cluster.input, shortage.record);
+    let holds_drain = cluster.nodes.iter().any(|node| {
+        node.stage == Stage::Draining && evictions::keeps_replica(input, node.machine, record)
+    });
+    input.is_resolved && (!shortage.awaits_updates(cluster) || holds_drain)
 }
 
 fn record(
@@ -187,7 +191,8 @@ fn overdue<'a>(cluster: &ClusterState<'a>) -> Option<Shortage<'a>> {
     if input.paused || input.uncertainty().is_some() || cluster.nodes.iter().any(is_busy) {
         return None;
     }
-    workloads::of_rollout(input).find_map(|it| match workloads::standing(input, it) {
+    let mut own = workloads::of_updates(input).filter(|it| it.attempt == input.attempt);
+    own.find_map(|it| match workloads::standing(input, it) {
         Standing::Short(shortage) if shortage.is_overdue => Some(shortage),
         _ => None,
     })
@@ -199,7 +204,7 @@ fn report_last_wait(planner: &mut Planner<'_>) {
     if cluster.nodes.iter().any(|it| it.stage.is_part_of_rollout()) {
         return;
     }
-    let mut records = workloads::of_rollout(cluster.input);
+    let mut records = workloads::of_updates(cluster.input);
     let blocker = records.find_map(|it| workloads::wait_for(cluster.input, it));
     planner.blocked.extend(blocker.map(|blocker| Blocked {
         machine: None,

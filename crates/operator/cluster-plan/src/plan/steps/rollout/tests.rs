@@ -117,6 +117,7 @@ pub(in crate::plan) fn member(line: &str) -> MachineState {
         runs_desired: false,
         has_old_members: false,
         joins_with_proven_commit: false,
+        has_joined_with_proven_commit: false,
         runs_commit: matches!(
             state,
             "drifted" | "updated" | "current" | "activated" | "verified"

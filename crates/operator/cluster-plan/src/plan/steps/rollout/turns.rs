@@ -15,7 +15,7 @@ use crate::plan::permitted::cluster::{ClusterState, RolloutNode};
 use crate::plan::permitted::disruption::Disruption;
 use crate::plan::permitted::order::Order;
 use crate::plan::permitted::stage::Stage;
-use crate::plan::permitted::{disruption, gates, order, outage, own_host};
+use crate::plan::permitted::{disruption, gates, order, outage, own_host, workloads};
 
 /// Stages the desired revision and, once it is on every machine, starts the next updates.
 ///
@@ -167,10 +167,15 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
             machine.host.runs_nico,
             peer.is_some_and(|peer| peer.is_leader),
             machine.placement.key(),
+            !workloads::awaits_fix(input, machine),
         )
     });
     for (place, &machine) in queue.iter().enumerate() {
         if own_host::awaits_others(&planner.cluster, machine) {
+            continue;
+        }
+        if let Some(blocker) = super::health::starting(input, machine) {
+            planner.block(machine, Change::Update, [blocker]);
             continue;
         }
         if let Some(blocker) = super::health::unfinished(input, machine) {
