@@ -20,6 +20,9 @@ pub struct Inspection {
     pub holds_virtual_ip: Option<bool>,
     /// The host's own etcd member.
     pub etcd: LocalEtcd,
+    /// Whether that member accepts connections, although it is down. A member that has started without a quorum does so.
+    #[doc(hidden)]
+    pub etcd_listens: bool,
     /// The distribution's systemd service.
     pub service: Service,
     /// Whether the host waits for join credentials, according to its `needs-join` hook.
@@ -143,6 +146,7 @@ impl Inspection {
                 }
                 _ => None,
             })?,
+            etcd_listens: flag(output, "etcd-listens"),
             needs_join: says_needs_join(output),
             hook_error: line(output, "needs-join", |state, cause| {
                 (state == "unknown").then(|| cause.to_owned())

@@ -1,6 +1,6 @@
 //! The etcd cluster of a workload cluster. Its members exist independently of Nodes and hosts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use nico_api::MachineOperation;
 use nico_api::names::MachineName;
@@ -12,6 +12,8 @@ pub(crate) struct Etcd {
     /// The members by machine: etcd refuses a second member with the same peer address.
     pub(crate) members: BTreeMap<MachineName, Member>,
     pub(crate) leader: Option<MachineName>,
+    /// The members that have had a quorum since their start. The others serve no client yet.
+    pub(crate) responding: BTreeSet<MachineName>,
     /// The ID of the member that has raised an alarm.
     pub(crate) alarm: Option<u64>,
     /// The time of the last promotion.

@@ -43,6 +43,9 @@ impl World {
         };
         let number = system.cluster;
         let has_data = host.data.is_some_and(|data| data.member.is_some());
+        let awaits_quorum = self.member_works(number, machine)
+            && !self.has_quorum(number)
+            && !self.clusters[number].etcd.responding.contains(machine);
         Ok(Inspection {
             distribution: Some(distribution),
             boot_id: Some(host.boots.to_string()),
@@ -57,8 +60,10 @@ impl World {
             etcd: match (has_data, self.member_works(number, machine)) {
                 (false, _) => LocalEtcd::NoData,
                 (true, false) => LocalEtcd::Down("connection refused".to_owned()),
+                (true, true) if awaits_quorum => LocalEtcd::Down("timed out".to_owned()),
                 (true, true) => LocalEtcd::Running(self.report(number, machine)),
             },
+            etcd_listens: awaits_quorum,
             token: self.clusters[number]
                 .token
                 .id()

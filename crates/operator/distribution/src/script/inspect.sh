@@ -10,6 +10,7 @@
 #   holds-virtual-ip: yes | no        only if the host runs the unit virtual-ip
 #   service: unknown | running | stopped
 #   etcd: unknown | no-data | down CAUSE | running STATUS [MEMBER-LIST]
+#   etcd-listens: yes    only for a member that is down, and accepts connections
 #   etcd-quota: BYTES    only for a running member
 #   etcd-version: MAJOR.MINOR    that of the member's data
 #   token-id: ID        only for a server of k3s or RKE2
@@ -21,6 +22,7 @@
 # STATUS and MEMBER-LIST are gRPC responses in base64.
 
 request_timeout=3
+curl_timed_out=28
 
 # usage: credential KEY
 # Prints the path of a file with a certificate or key of the kubeconfig.
@@ -164,7 +166,11 @@ check_etcd() {
   case $code in
   # These gRPC statuses come from a running member that has authentication enabled.
   local | 3 | 7 | 16) echo unknown ;;
-  *) printf 'down %s\n' "$error" ;;
+  *)
+    printf 'down %s\n' "$error"
+    # After its start, etcd accepts connections at once, but responds only once it has had a quorum.
+    [ "$exit_code" != "$curl_timed_out" ] || echo 'etcd-listens: yes'
+    ;;
   esac
 }
 

@@ -244,7 +244,12 @@ fn servers_that_hang_are_asked_concurrently() {
         matches!(&found.etcd, LocalEtcd::Down(cause) if cause.contains("time")),
         "{found:?}"
     );
+    assert!(found.etcd_listens);
 
     fs::remove_file(host.path("/var/lib/rancher/k3s/server/tls/etcd/server-ca.crt")).unwrap();
     assert_eq!(host.inspect().etcd, LocalEtcd::Unknown);
+
+    drop(silent);
+    let found = host.inspect();
+    assert!(matches!(found.etcd, LocalEtcd::Down(_)) && !found.etcd_listens);
 }

@@ -24,6 +24,8 @@ pub(crate) struct Evidence {
     pub(crate) has_just_failed: bool,
     /// The host's own etcd member.
     pub(crate) etcd: LocalEtcd,
+    /// Whether that member has started, and waits for a quorum before it responds.
+    pub(crate) etcd_listens: bool,
     /// The service that runs Kubernetes.
     pub(crate) service: Service,
     /// Whether the host has another `/etc/machine-id` than its Node.
@@ -52,6 +54,7 @@ impl Evidence {
             component_problem: inventory.component_problem(name),
             has_just_failed: observed.just_failed.contains(name),
             etcd: (view.inspected()).map_or(LocalEtcd::Unknown, |it| it.etcd.clone()),
+            etcd_listens: view.inspected().is_some_and(|it| it.etcd_listens),
             service: (inventory.inspected(name)).map_or_else(Service::default, |it| it.service),
             has_new_machine_id: view.has_new_machine_id(),
             has_lost_data: has_lost_data(inventory, name),

@@ -104,6 +104,10 @@ pub(crate) fn needs_other_control_planes(
                 && etcd.is_leaderless
                 && input.workload.is_long_unreachable(input.now)
         }
+        // A member that has started without a quorum lists no members, and a restore may have lost the last list.
+        (Yes, None) if facts.has(EtcdRuns) => {
+            is_down(input) && input.workload.is_long_unreachable(input.now)
+        }
         (Unknown, _) => {
             // If a majority was healthy when last seen, repairing the others cannot end the outage.
             let all = || cluster.of_role(Role::ControlPlane);

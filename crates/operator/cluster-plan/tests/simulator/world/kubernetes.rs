@@ -264,6 +264,12 @@ impl World {
         if !self.has_quorum(number) || leader.is_none_or(|it| !self.member_works(number, it)) {
             self.elect(number, self.commits.len());
         }
+        let (etcd, has_quorum) = (&self.clusters[number].etcd, self.has_quorum(number));
+        let responds = |name: &&MachineName| {
+            self.member_works(number, name) && (has_quorum || etcd.responding.contains(*name))
+        };
+        let responding = etcd.members.keys().filter(responds).cloned().collect();
+        self.clusters[number].etcd.responding = responding;
         let is_reachable = self.is_reachable(number);
         let now = self.now;
         let cluster = &mut self.clusters[number];

@@ -38,7 +38,8 @@ impl Facts {
         };
         let is_unqueried =
             facts.has_data == Unknown && !host.is_unreachable() && !host.may_be_reinstalled();
-        let runs_etcd = facts.has_data == Yes && matches!(host.etcd, LocalEtcd::Running(_));
+        let runs_etcd = facts.has_data == Yes
+            && (host.etcd_listens || matches!(host.etcd, LocalEtcd::Running(_)));
         let was_down_and_fails = repair == Some(Repair::LastSeenDown) && host.has_failing_api();
         facts.set(Repair::NodeOnly, is_unqueried);
         facts.set(Repair::EtcdRuns, runs_etcd);
