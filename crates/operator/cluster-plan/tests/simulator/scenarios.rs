@@ -286,6 +286,26 @@ fn a_fix_reaches_a_cluster_whose_api_stays_down_although_a_worker_is_off() {
 }
 
 #[test]
+fn a_fix_is_not_blamed_for_a_quorum_that_silent_hosts_cost() {
+    let setup = Setup::one_cluster(Kubeadm, 3, 0);
+    let fix = Event::Push(0, Quality::Good);
+    let mut world = world_after(&setup, &[Event::StrandControlPlane(0), run(10, 15), fix]);
+    let has_fix = |world: &World| world.member_works(0, world.hosts.keys().next().unwrap());
+    let is_repaired = (0..600).any(|_| {
+        world.round(1).unwrap();
+        has_fix(&world)
+    });
+    assert!(is_repaired, "{}", world.recent_log());
+    let outage = [Event::PowerOff(1), Event::PowerOff(2), run(50, 30)];
+    power::play(&mut world, &outage);
+    power::play(
+        &mut world,
+        &[Event::PowerOn(1), Event::PowerOn(2), run(40, 15)],
+    );
+    assert!(power::is_ready(&world), "{}", world.recent_log());
+}
+
+#[test]
 fn a_fix_reaches_a_stopped_control_plane_whose_configurations_were_lost_in_a_restore() {
     let events = [
         Event::StrandControlPlane(0),

@@ -64,6 +64,27 @@ fn has_enough_voters(
     quorum.holds()
 }
 
+/// Whether the repair of a control plane node cannot be judged: other voters are out of reach, and without them no commit could
+/// bring a quorum. A rollback would only return the node to the system under which it was down.
+pub(crate) fn awaits_silent_voters(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
+    let Some(etcd) = input.etcd.filter(|_| is_down(input)) else {
+        return false;
+    };
+    let is_in_check = machine.record.is_repair()
+        && machine.record.failure.is_none()
+        && machine.configuration == ConfigurationState::Applied;
+    let is_another_silent = input.machines.iter().any(|other| {
+        other.machine != machine.machine
+            && other.facts.is_unseen()
+            && input.voter_of(other).is_some()
+    });
+    machine.is_control_plane()
+        && is_in_check
+        && !machine.facts.has_stopped_etcd()
+        && is_another_silent
+        && !has_enough_voters(input, etcd, Facts::may_restore_member)
+}
+
 /// Blocks the update of a member that only lacks a quorum, while the commit may have caused the outage: another
 /// control plane node runs it unverified. If that node and a majority of the voters still run etcd, the update goes
 /// ahead, because the commit may repair their connection. If that node is out of reach, no commit can be verified.

@@ -154,6 +154,9 @@ pub enum Move {
     Approve(Box<Operation>, Permit),
     /// Stores the progress of the health check.
     RecordHealth(HealthCheck),
+    /// Starts the timeout and the health check of the update anew.
+    #[doc(hidden)]
+    RestartCheck,
     /// Completes the update, and removes its annotations. A node that was compared keeps its previous spec.
     Complete,
     /// Removes the previous spec and any earlier failure, because the rollout has ended.

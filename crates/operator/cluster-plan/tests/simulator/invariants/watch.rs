@@ -1,7 +1,8 @@
 //! While a node is down after its update, no healthy node of any role gets the change. The first node of a role gets a full check.
 
 use nico_api::names::MachineName;
-use nico_api::node_change::NodeChange;
+use nico_api::node_change::{FailedStep, NodeChange};
+use nico_api::reason::ConfigurationReason;
 use nico_cluster_plan::action::Action;
 use nico_cluster_plan::observed::{Observed, Workload};
 use nico_cluster_plan::plan::Plan;
@@ -10,7 +11,7 @@ use super::members;
 use super::waits::begins;
 use crate::cluster::Cluster;
 use crate::commits::systems;
-use crate::configuration::machine_of;
+use crate::configuration::{has_reason, machine_of};
 use crate::world::World;
 
 /// Follows the machines that have passed the current rollout.
@@ -125,6 +126,7 @@ pub(super) fn of_plan(
     for action in &plan.actions {
         rollback_can_read_etcd(world, number, observed, action)?;
         rollback_undoes_superseded(world, number, action)?;
+        rollback_spares_repair(world, number, observed, action)?;
         let Action::UpdateConfiguration(update) = action else {
             continue;
         };
@@ -192,6 +194,44 @@ fn rollback_can_read_etcd(
     match is_reported && has_upgraded && world.clusters[number].etcd_minor > Some(minor) {
         true => Err(format!(
             "{machine} is rolled back to an etcd that cannot read its data"
+        )),
+        false => Ok(()),
+    }
+}
+
+/// A repair that has brought a voter back is not undone while most of the known voters are silent.
+fn rollback_spares_repair(
+    world: &World,
+    number: usize,
+    observed: &Observed,
+    action: &Action,
+) -> Result<(), String> {
+    let Action::RollBackConfiguration {
+        configuration,
+        failure,
+    } = action
+    else {
+        return Ok(());
+    };
+    let machine = machine_of(configuration);
+    let is_applied_repair = observed.configuration_of(&machine).is_some_and(|it| {
+        NodeChange::of(it).is_repair() && has_reason(it, ConfigurationReason::Applied)
+    });
+    let known = observed.cluster.status.iter().flat_map(|it| &it.etcd);
+    let voters = Vec::from_iter(known.flat_map(|it| &it.members).filter(|it| !it.learner));
+    let others = voters
+        .iter()
+        .filter_map(|it| it.machine.as_ref()?.parse::<MachineName>().ok());
+    let is_silent = |name: &MachineName| observed.inspections.get(name).is_some_and(Result::is_err);
+    let silent = others.filter(|it| *it != machine && is_silent(it)).count();
+    let is_blamed = failure.step == FailedStep::NodeReady && is_applied_repair;
+    match is_blamed
+        && 2 * silent > voters.len()
+        && world.member_works(number, &machine)
+        && !world.is_reachable(number)
+    {
+        true => Err(format!(
+            "the repair of {machine} is undone, although only the quorum is missing"
         )),
         false => Ok(()),
     }

@@ -191,6 +191,8 @@ impl Conversion<'_> {
                 };
                 Action::RecordHealth(self.write(self.current()?, record)?)
             }
+            Move::RestartCheck => restart_checks(inventory, &machine, self.now)
+                .ok_or(Blocker::Missing("update in progress"))?,
             Move::Complete => self.complete()?,
             Move::ForgetPrevious => {
                 Action::ForgetPreviousSpec(self.write(self.current()?, empty())?)

@@ -16,7 +16,7 @@ use crate::plan::known::readiness::MachineState;
 use crate::plan::known::version::Version;
 use crate::plan::known::{baseline, settings};
 use crate::plan::permitted::watch;
-use crate::plan::permitted::{gates, harmless};
+use crate::plan::permitted::{gates, harmless, outage};
 
 use super::{Move, Planner};
 use crate::plan::permitted::blocker::{Blocker, unreadable};
@@ -134,11 +134,20 @@ pub(super) fn remarks(cluster: &ClusterState<'_>) -> Vec<String> {
     changing.into_iter().filter_map(remark).collect()
 }
 
+/// Whether the timeout of a repair starts anew, so that at least half of it is left when the other voters return.
+fn needs_more_time(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
+    let half = Duration::from(input.strategy.node_ready_timeout) / 2;
+    (machine.record.changing_since).is_some_and(|since| has_elapsed(since, half, input.now))
+        && outage::awaits_silent_voters(input, machine)
+}
+
 /// Stores the progress of every running health check.
 pub(super) fn record(planner: &mut Planner<'_>) {
     let input = planner.cluster.input;
     for machine in input.machines.iter().filter(|it| unreadable(it).is_none()) {
-        if matches!(machine.configuration, Applied | Staged(_))
+        if needs_more_time(input, machine) {
+            planner.push(machine, Move::RestartCheck);
+        } else if matches!(machine.configuration, Applied | Staged(_))
             && machine.record.changing_since.is_some()
             && let Some(check) = progress(input, machine, &machine.record.health_check)
         {

@@ -413,6 +413,7 @@ impl Case {
             Move::KeepTrial(_) => "keep",
             Move::FallBack(..) => "fall back",
             Move::ForgetPrevious => "forget previous spec of",
+            Move::RestartCheck => "restart check of",
             Move::RollBack(_, Some(_)) => "roll back",
             Move::RollBack(_, None) => "defer rollback of",
             Move::Renew(_) => "renew permit of",
