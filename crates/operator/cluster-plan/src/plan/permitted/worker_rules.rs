@@ -12,11 +12,15 @@ use crate::role::Role;
 
 /// Blocks the beginning of a worker's disruption while one in another group or failure domain is in progress.
 pub(super) fn elsewhere(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
-    cluster.busy(|it| {
+    let is_elsewhere = |it: &RolloutNode<'_>| {
         it.is_beside(machine)
             && it.stage != Stage::Joining
             && it.machine.placement.key() != machine.placement.key()
-    })
+    };
+    // A newer revision ends a worker's turn, but not the activation that the turn has started.
+    let activating =
+        cluster.that(|it| is_elsewhere(it) && it.is_activating && it.machine.awaits_health_check());
+    (cluster.busy(is_elsewhere)).or_else(|| after(Change::Update, activating))
 }
 
 /// Blocks the beginning of a worker's update until the earlier groups have the commit. A fix does not wait.

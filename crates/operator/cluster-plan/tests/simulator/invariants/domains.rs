@@ -7,11 +7,12 @@ use nico_api::node_change::NodeChange;
 use nico_cluster_plan::action::Action;
 use nico_cluster_plan::observed::Observed;
 use nico_cluster_plan::plan::Plan;
+use nico_cluster_plan::plan::readiness::has_run;
 use nico_cluster_plan::role::Role;
 
 use super::waits::begins;
 use crate::events::Choice;
-use crate::world::World;
+use crate::world::{World, at};
 
 pub(super) fn of_plan(
     world: &World,
@@ -55,7 +56,20 @@ pub(super) fn of_plan(
             .filter(|it| it.spec.machine_ref.name == name.as_str());
         let is_restarting = operations
             .any(|it| it.spec.type_.is_disruptive() && it.is_approved() && !it.is_finished());
-        is_updating || is_restarting && world.clusters[number].nodes.contains_key(*name)
+        let is_activating = observed.configuration_of(name).is_some_and(|it| {
+            let record = NodeChange::of(it);
+            record.changing_since.is_some()
+                && record.permit > Some(at(world.now))
+                && !record.health_check.has_passed()
+                && has_run(it)
+                && it
+                    .status
+                    .iter()
+                    .all(|status| status.observed_generation != it.metadata.generation)
+        });
+        is_updating
+            || is_activating
+            || is_restarting && world.clusters[number].nodes.contains_key(*name)
     };
     let begun = Vec::from_iter(
         plan.actions

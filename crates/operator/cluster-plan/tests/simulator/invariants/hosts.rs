@@ -1,5 +1,6 @@
 //! Invariants about hosts that users have changed, reinstalled, or registered twice.
 
+use kube::ResourceExt;
 use nico_api::names::MachineName;
 use nico_api::node_change::NodeChange;
 use nico_cluster_plan::action::{Action, NodeRemoval};
@@ -55,8 +56,8 @@ fn stays(plan: &Plan, machine: &MachineName) -> bool {
     selected.any(|name| name == machine.as_str())
 }
 
-/// A paused cluster completes the update of a node that is being drained, and starts no other change on
-/// the machines that stay.
+/// A paused cluster completes the update of a node that is being drained, and runs the operations of a user. It starts no other
+/// change on the machines that stay.
 fn starts_nothing(
     world: &World,
     number: usize,
@@ -65,12 +66,21 @@ fn starts_nothing(
 ) -> Result<(), String> {
     let cluster = &world.clusters[number];
     let is_drained = |it: &MachineName| cluster.nodes.get(it).is_some_and(|it| it.drain.is_some());
+    let is_requested = |machine: &MachineName| {
+        let mut drains = world.operations.iter().filter(|it| it.spec.drain);
+        drains.any(|it| {
+            it.spec.machine_ref.name == machine.as_str()
+                && it.labels().is_empty()
+                && !it.is_finished()
+        })
+    };
     let machine = match action {
         Action::CreateConfiguration(it)
         | Action::StageConfiguration(it)
         | Action::UpdateJoinTarget(it) => Some(machine_of(it)),
         Action::UpdateConfiguration(it) => Some(machine_of(it)).filter(|it| !is_drained(it)),
         Action::DrainNode { .. } if super::pods::is_late_drain(cluster, action) => None,
+        Action::DrainNode { machine, .. } if is_requested(machine) => None,
         Action::DrainNode { machine, .. }
         | Action::DeleteNode { machine, .. }
         | Action::RequestJoin { machine, .. } => Some(machine.clone()),

@@ -12,7 +12,7 @@ use super::waits::begins;
 use crate::cluster::Cluster;
 use crate::commits::systems;
 use crate::configuration::{has_reason, machine_of};
-use crate::world::World;
+use crate::world::{World, at};
 
 /// Follows the machines that have passed the current rollout.
 pub(crate) fn note(cluster: &mut Cluster, action: &Action) {
@@ -127,6 +127,7 @@ pub(super) fn of_plan(
         rollback_can_read_etcd(world, number, observed, action)?;
         rollback_undoes_superseded(world, number, action)?;
         rollback_spares_repair(world, number, observed, action)?;
+        missed_permit_is_no_failure(world, observed, action)?;
         let Action::UpdateConfiguration(update) = action else {
             continue;
         };
@@ -232,6 +233,40 @@ fn rollback_spares_repair(
     {
         true => Err(format!(
             "the repair of {machine} is undone, although only the quorum is missing"
+        )),
+        false => Ok(()),
+    }
+}
+
+/// An update does not time out at the first sight of a permit that has expired before the host could use it.
+fn missed_permit_is_no_failure(
+    world: &World,
+    observed: &Observed,
+    action: &Action,
+) -> Result<(), String> {
+    let (Action::RollBackConfiguration {
+        configuration,
+        failure,
+    }
+    | Action::RecordFailure {
+        configuration,
+        failure,
+    }) = action
+    else {
+        return Ok(());
+    };
+    let machine = machine_of(configuration);
+    let has_missed_permit = observed.configuration_of(&machine).is_some_and(|it| {
+        let record = NodeChange::of(it);
+        has_reason(it, ConfigurationReason::PermitExpired)
+            && record.failure.is_none()
+            && record.permit.is_some_and(|it| it <= at(world.now))
+    });
+    let is_available = (world.machines.get(&machine))
+        .is_some_and(|it| it.is_discoverable() && !it.spec.maintenance);
+    match failure.step == FailedStep::NodeReady && has_missed_permit && is_available {
+        true => Err(format!(
+            "{machine} has timed out before its update could begin"
         )),
         false => Ok(()),
     }

@@ -187,3 +187,82 @@ fn a_commit_that_waits_for_the_approval_of_a_removal_is_not_reported_as_finished
     ];
     world_after(&Setup::one_cluster(K3s, 1, 2), &events);
 }
+
+#[test]
+fn a_commit_that_waits_for_the_approval_of_a_removal_is_not_finished_during_a_partition() {
+    let events = [
+        Event::UseDefaults,
+        Push(0, Quality::Good),
+        run(40, 20),
+        Event::ToggleSlowEvaluation,
+        Push(0, Quality::Good),
+        run(7, 12),
+        TogglePartition(0),
+        Event::Crash(0),
+        ToggleMachine(1),
+        OperateAll,
+    ];
+    world_after(&Setup::one_cluster(Kubeadm, 1, 4), &events);
+}
+
+#[test]
+fn no_machine_joins_through_a_node_that_has_just_lost_its_disk() {
+    let mut setup = forming(Setup::one_cluster(Kubeadm, 5, 3));
+    (setup.spare, setup.clusters[0].needs_credentials) = (2, true);
+    let events = [
+        run(11, 3),
+        Event::Pass(7),
+        ToggleMachine(7),
+        Reinstall(0),
+        run(10, 5),
+    ];
+    converges(&setup, &events);
+}
+
+#[test]
+fn a_paused_cluster_drains_a_node_for_a_user() {
+    let events = [
+        Event::TogglePause(0),
+        Event::Drain(1, OperationType::Maintenance),
+        run(10, 18),
+    ];
+    let world = world_after(&Setup::one_cluster(K3s, 1, 2), &events);
+    assert!(world.clusters[0].nodes.values().any(|it| it.unschedulable));
+}
+
+#[test]
+fn an_update_survives_an_outage_of_nico_between_its_permit_and_its_activation() {
+    for first in [Event::ApplyAll, OperateAll] {
+        let staging = [Push(0, Quality::Good), OperateAll, Event::ApplyAll];
+        let mut world = world_after(&Setup::one_cluster(K3s, 1, 1), &staging);
+        for event in [OperateAll, Event::Pass(3600), first, run(30, 10)] {
+            world.apply_event(&event).unwrap();
+        }
+        let log = world.recent_log();
+        let rollout = world.clusters[0].object.status.clone().unwrap().rollout;
+        assert_eq!(rollout.unwrap().message.unwrap(), "finished", "{log}");
+        assert!(log.contains("renew permit"), "{log}");
+    }
+}
+
+#[test]
+fn a_reboot_waits_for_an_activation_in_another_domain_that_has_lost_its_turn() {
+    let mut setup = Setup::one_cluster(K3s, 3, 3);
+    setup.clusters[0].budget = 2;
+    let events = [
+        Event::UseDefaults,
+        Event::UseRacks,
+        Push(0, Quality::Good),
+        OperateAll,
+        Event::ApplyAll,
+        OperateAll,
+        Event::Request(4, OperationType::Reboot),
+        Event::ChangeToken(0),
+        ToggleMachine(2),
+        OperateAll,
+    ];
+    let world = world_after(&setup, &events);
+    let log = world.recent_log();
+    assert!(log.contains("update c-0-m-003 to 1"), "{log}");
+    assert!(!world.operations[0].is_approved(), "{log}");
+}

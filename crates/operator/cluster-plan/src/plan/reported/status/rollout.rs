@@ -9,6 +9,7 @@ use nico_api::reason::ClusterReason as Reason;
 
 use super::{ConditionState, Report, count};
 use crate::plan::known::drift;
+use crate::plan::known::facts::Truth::Yes;
 use crate::plan::known::history::{last_status, rollout_so_far};
 use crate::plan::known::readiness::MachineState;
 use crate::plan::permitted::order::Order;
@@ -66,7 +67,7 @@ impl Report<'_> {
     /// Whether a node has yet to get the desired commit.
     fn has_new_commit(&self) -> bool {
         let mut members = self.assessment.members.iter();
-        members.any(|it| it.is_registered() && !it.updated && !it.runs_commit)
+        members.any(|it| it.facts.has_joined == Yes && !it.updated && !it.runs_commit)
     }
 
     /// Whether the last rollout had not finished. Adding a machine changes the other machines'
@@ -106,6 +107,7 @@ impl Report<'_> {
         let continued = rollout_so_far(self.observed, &revision).filter(|_| !is_repeated);
         if continued.is_none() && !self.is_changing() {
             return last.map(|last| RolloutStatus {
+                current: step.in_progress.iter().map(ToString::to_string).collect(),
                 failure: self.failure(Some(&last)),
                 version_change: None,
                 ..last

@@ -19,9 +19,9 @@ use crate::role::Role;
 use super::health;
 use crate::plan::known::reversibility::{Occasion, can_roll_back};
 use crate::plan::permitted::cluster::RolloutNode;
+use crate::plan::permitted::gates;
 use crate::plan::permitted::input::RolloutInput;
 use crate::plan::permitted::stage::Stage;
-use crate::plan::permitted::{gates, outage};
 
 /// Extra time for a machine that is being rebooted: server hardware can spend minutes on its memory test.
 const BOOT: Duration = Duration::from_secs(900);
@@ -177,7 +177,7 @@ fn of_change(
     if is_applied && may_serve && input.uncertainty().is_some() {
         return None;
     }
-    if outage::awaits_silent_voters(input, machine) {
+    if health::needs_more_time(input, machine) {
         return None;
     }
     // A healthy node may finish its health check after the timeout, because an operator restart can delay

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use nico_api::duration::has_elapsed;
+use nico_api::node_change::FailedStep;
 use nico_api::node_change::health_check::{HealthCheck, Phase, Sample, Undo, Watch};
 
 use super::drain;
@@ -134,11 +135,24 @@ pub(super) fn remarks(cluster: &ClusterState<'_>) -> Vec<String> {
     changing.into_iter().filter_map(remark).collect()
 }
 
-/// Whether the timeout of a repair starts anew, so that at least half of it is left when the other voters return.
-fn needs_more_time(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
+/// Whether the timeout of an update starts anew, so that at least half of it is left when the node gets its chance.
+pub(super) fn needs_more_time(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
     let half = Duration::from(input.strategy.node_ready_timeout) / 2;
     (machine.record.changing_since).is_some_and(|since| has_elapsed(since, half, input.now))
-        && outage::awaits_silent_voters(input, machine)
+        && (outage::awaits_silent_voters(input, machine) || has_missed_permit(input, machine))
+}
+
+/// Whether the permit of an update has expired before its activation began, for example because NICO was down.
+fn has_missed_permit(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
+    let record = &machine.record;
+    let step = machine.progress().and_then(|it| it.step);
+    let is_preparing =
+        machine.is_applying() && step.is_none_or(|it| FailedStep::from(it) < FailedStep::Activate);
+    // The new timeout drops the permit, so an update that gets no other permit still times out.
+    record.permit.is_some_and(|it| it <= input.now)
+        && record.failure.is_none()
+        && machine.host.is_available
+        && (machine.awaits_permit() || is_preparing)
 }
 
 /// Stores the progress of every running health check.

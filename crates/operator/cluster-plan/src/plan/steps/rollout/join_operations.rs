@@ -8,7 +8,7 @@ use nico_api::machine_operation::OperationPhase;
 use nico_api::names::MachineName;
 
 use crate::plan::known::facts::Repair::ApiServerWorks;
-use crate::plan::known::facts::Truth::Yes;
+use crate::plan::known::facts::Truth::{No, Yes};
 use crate::plan::known::join::is_join;
 use crate::plan::known::place::Departure::Deselected;
 use crate::plan::known::readiness::MachineState;
@@ -88,8 +88,8 @@ fn through(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Machine
     let serves = |other: &&MachineState| {
         let facts = other.facts;
         let is_ready = facts.is_serving() && !facts.is_unseen() || facts.has(ApiServerWorks);
-        // A host that is not a member may run another cluster.
-        let is_member = input.etcd.is_none() || facts.is_member == Yes;
+        // A host that is not a member may run another cluster. One that has just lost its disk still has a Ready Node.
+        let is_member = input.etcd.is_none() || facts.is_member == Yes && facts.has_data != No;
         let is_usable = other.host.is_available && !other.join.is_needed;
         other.is_control_plane() && is_ready && is_member && is_usable
     };

@@ -3,9 +3,8 @@
 use nico_api::kubernetes_cluster::Change;
 use nico_api::node_change::{DrainKind, FailedStep};
 
-use super::drain;
 use super::phases::Task;
-use super::{Move, Planner, phases};
+use super::{Move, Planner, drain, health, phases};
 use crate::action::Action;
 use crate::observed::ObjectVersion;
 use crate::plan::known::disruptive_operation::Operation;
@@ -29,6 +28,8 @@ pub(super) fn renew(planner: &mut Planner<'_>) {
             && !machine.facts.before_change().needs_repair();
         let (change, what) = match node.stage {
             _ if !is_due || !machine.host.is_available => continue,
+            // A renewal in the same plan would write the old timeout back.
+            _ if health::needs_more_time(input, machine) => continue,
             Stage::Failed | Stage::Recovered if !machine.updated && !is_late => {
                 (Change::Update, Disruption::RollBack(machine))
             }
