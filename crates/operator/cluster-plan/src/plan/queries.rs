@@ -193,7 +193,8 @@ pub fn hosts_to_inspect(observed: &Observed) -> Vec<MachineName> {
 
 /// The workers on which to check Kubernetes, given the response of the workload cluster: those that may
 /// have been reinstalled, may need credentials to join, wait for their adoption, are down after their update, or may lose
-/// volumes, and during a long outage or a start those that wait for an update or have just had one.
+/// volumes, and during a long outage or a start those that wait for an update or have just had one. During a start without an
+/// API, only an inspection shows that a worker has booted.
 pub fn workers_to_inspect(observed: &Observed, now: Timestamp) -> Vec<MachineName> {
     let inventory = Inventory::of(observed);
     let is_unreachable = matches!(observed.workload, Workload::Unreachable { .. });
@@ -237,6 +238,7 @@ pub fn workers_to_inspect(observed: &Observed, now: Timestamp) -> Vec<MachineNam
         view.machine.is_some_and(Machine::is_discoverable)
             && (is_unverified
                 || is_down_under_watch
+                || is_starting && is_unreachable
                 || view.has_new_machine_id()
                 || is_changing
                     && (is_outage

@@ -186,6 +186,19 @@ fn one_host_that_stays_off_or_whose_kubernetes_fails_does_not_hold_a_start_open(
 }
 
 #[test]
+fn a_start_without_an_api_sees_that_the_workers_have_booted() {
+    let stop = [Event::Stop(0), run(20, 3), run(2, 3000)];
+    let mut world = world_after(&Setup::one_cluster(K3s, 3, 2), &stop);
+    let outage = [Event::Recover, Event::StrandControlPlane(0), run(8, 15)];
+    play(&mut world, &outage);
+    let status = format!("{:?}", world.clusters[0].object.status);
+    assert!(status.contains("all hosts are on"), "{status}");
+    play(&mut world, &[run(16, 15)]);
+    let stop = world.clusters[0].object.stop();
+    assert_eq!(stop, None, "{}", world.recent_log());
+}
+
+#[test]
 fn a_stop_is_canceled_on_all_hosts_or_on_none() {
     let mut outcomes = vec![];
     for steps in 0..12 {
