@@ -445,7 +445,10 @@ change() {
   # Of a confirmation and the end of the wait, one can take the file away.
   until [ -e "$lock/confirmed" ]; do
     if [ "$(seconds_since_boot)" -ge "$end" ]; then
-      if [ "$end" -lt "$latest" ] && holds_quorum; then
+      # Undoing a return would bring back the system that has failed.
+      if is_safe_return && mv "$lock/pending" "$lock/confirmed" 2>/dev/null; then
+        break
+      elif [ "$end" -lt "$latest" ] && holds_quorum; then
         end=$(($(seconds_since_boot) + 10))
       elif mv "$lock/pending" "$lock/expired" 2>/dev/null; then
         undo not-confirmed ''

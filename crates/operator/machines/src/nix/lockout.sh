@@ -52,7 +52,7 @@ network_state() (
 ) 2>/dev/null
 
 remember_network() {
-  [ "$may_reboot/$rollback" != yes/yes ] || network_state >"$lock/network"
+  [ "$rollback" != yes ] || [ "$may_reboot/$is_return" = no/no ] || network_state >"$lock/network"
 }
 
 # usage: network_changes FILE
@@ -73,9 +73,18 @@ network_changes() {
     }' "$1" -
 }
 
+# Whether a return from a failed update cannot be what keeps NICO out: the host has had that system confirmed before, and the network and
+# the settings of SSH are as they were when NICO started the return.
+is_safe_return() {
+  [ "$is_return" = yes ] && [ -s "$lock/network" ] || return
+  readlink -f "$profile"-*-link | grep -qxF "$system" || return
+  [ ! -e "$system/etc/ssh" ] || diff -r "$before/etc/ssh" "$system/etc/ssh" >/dev/null 2>&1 || return
+  differences=$(network_changes "$lock/network") && [ -z "$differences" ]
+}
+
 # Starts the wait after any rollback. The session of the activation may outlive a lock-out, and proves nothing.
 expect_login() {
-  [ "$state" = rolled-back ] && [ -s "$lock/network" ] && ! is_for_next_boot || return 0
+  [ "$state/$may_reboot" = rolled-back/yes ] && [ -s "$lock/network" ] && ! is_for_next_boot || return 0
   mkdir -p "$lockout" && cp "$lock/guard" "$lock/network" "$lockout" && : >"$lockout/$attempt" &&
     launch "$lockout" 'Wait for a login of NICO after a rollback' await_login "$attempt" "$seconds"
 }

@@ -66,7 +66,7 @@ guard() {
 }
 
 # usage: change ATTEMPT SYSTEM [ROLLBACK TRIAL-SECONDS ACTION]
-change() { guard start "$1" "$store-$2" "${5-switch}" "${3-yes}" 20 600 '' 600 0 no "${4-300}" "${may_reboot-yes}"; }
+change() { guard start "$1" "$store-$2" "${5-switch}" "${3-yes}" 20 600 '' 600 0 "${is_return-no}" "${4-300}" "${may_reboot-yes}"; }
 confirmed() { may_reboot=no CONFIRM=yes change "$@"; }
 restore() { rm -rf "${stored[@]}" /test/* && cp -a "/states/$1/." /; }
 
@@ -161,6 +161,19 @@ for wait in 10200/10200 99999/10320; do
   [[ $(</test/report) = *state=rolled-back* && $now -ge ${wait#*/} && $now -lt $((${wait#*/} + 80)) ]] ||
     problem "with a peer that returns at ${wait%/*}, the rollback ends at $now"
 done
+
+# usage: unconfirmed_return SYSTEM EXPECTED-SYSTEM [PREPARATION]
+unconfirmed_return() {
+  restore idle && confirmed a firewall && rm /run/rules && confirmed b new && eval "${3-}"
+  is_return=yes may_reboot=no change c "$1"
+  [ "$(readlink -f /run/current-system /nix/var/nix/profiles/system | uniq)" = "$store-$2" ] ||
+    problem "an unconfirmed return to $1 does not end in $2: $(cat /test/report /test/errors)"
+  [ ! -e /run/nio/lockout ] || problem "after a return to $1, a host that may not reboot waits for a login"
+}
+unconfirmed_return old old
+unconfirmed_return firewall new
+unconfirmed_return next new
+unconfirmed_return old new "mkdir -p $store-{old,new}/etc/ssh && echo key >$store-new/etc/ssh/authorized_keys"
 
 echo "$runs runs, $problems problems"
 [ "$problems" = 0 ]
