@@ -8,8 +8,6 @@ use serde_json::json;
 use crate::hosts::strict_activation::{NEWER_WEB, WEB, current, start};
 
 const BAD: (&str, &str) = ("bad", "Type=oneshot\nExecStart=/bin/false");
-/// The record with which a cluster marks the configuration that it rolls back.
-const FAILURE: &str = r#"{"attempt":"a","step":"NodeReady","message":"not ready"}"#;
 
 async fn annotate(one: &OneHost, key: &str, value: &str) -> Result<()> {
     let annotation = format!("{key}={value}");
@@ -20,7 +18,7 @@ async fn annotate(one: &OneHost, key: &str, value: &str) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_check_against_downgrades_does_not_block_a_rollback() -> Result<()> {
+async fn a_rollback_passes_a_check_against_downgrades_and_survives_a_partition() -> Result<()> {
     if skipped() {
         return Ok(());
     }
@@ -28,7 +26,8 @@ async fn a_check_against_downgrades_does_not_block_a_rollback() -> Result<()> {
     let check = r#"[ "$(cat "$1/etc/content")" -ge "$(cat /etc/content || echo 0)" ] ||
         { echo this is a downgrade; exit 1; }"#;
     one.write("check.sh", check)?;
-    let first = one.push("1", "")?;
+    let hang = "while [ -e /var/block ]; do touch /var/reached; sleep 0.05; done";
+    let first = one.push("1", hang)?;
     one.configure(json!({})).await?;
     one.applied(&first).await?;
     one.units(&[BAD])?;
@@ -43,35 +42,19 @@ async fn a_check_against_downgrades_does_not_block_a_rollback() -> Result<()> {
     ensure!(message.contains("a pre-switch check"), "{message}");
     ensure!(message.contains("this is a downgrade"), "{message}");
 
-    annotate(&one, FAILED_ROLLOUT, FAILURE).await?;
-    let retry = json!({"ref": first, "activation": {"confirmTimeout": "61s"}});
-    one.configure(retry).await?;
-    one.applied(&first).await?;
-    ensure!(one.running()? == "1");
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_partition_during_a_rollback_does_not_bring_back_the_failed_system() -> Result<()> {
-    if skipped() {
-        return Ok(());
-    }
-    let one = OneHost::start(&[]).await?;
-    let hang = "while [ -e /var/block ]; do touch /var/reached; sleep 0.05; done";
-    let first = one.push("good", hang)?;
-    one.configure(json!({})).await?;
-    one.applied(&first).await?;
-    one.applied(&one.push("failed", "")?).await?;
-
-    annotate(&one, FAILED_ROLLOUT, FAILURE).await?;
+    // A cluster marks the configuration that it rolls back.
+    let failure = r#"{"attempt":"a","step":"NodeReady","message":"not ready"}"#;
+    annotate(&one, FAILED_ROLLOUT, failure).await?;
     one.on_host("touch /var/block")?;
-    let rollback = json!({"ref": first, "activation": {"confirmTimeout": "5s"}});
-    one.configure(rollback).await?;
+    let retry = json!({"ref": first, "activation": {"confirmTimeout": "5s"}});
+    one.configure(retry).await?;
+
+    // No confirmation arrives, and the host must still not return to the failed system.
     one.until("[ -e /var/reached ]").await?;
     one.host()?.set_link(false)?;
     one.on_host("rm /var/block")?;
     one.until("[ ! -e /run/nio/activation ]").await?;
-    ensure!(one.running()? == "good", "{:?}", one.switches()?);
+    ensure!(one.running()? == "1", "{:?}", one.switches()?);
     one.host()?.set_link(true)?;
     one.applied(&first).await?;
     one.no_guard_is_left().await
