@@ -21,10 +21,11 @@ if arguments.node.name == "cp-02" then plain // { units = plain.units // exporte
 "#;
 
 /// A service that starts, and never serves an API.
+/// Asks for etcd, as its fix does. A change of the datastore would wait for an approval.
 const IDLE_SERVICE: &str = r#"_: {
   units."k3s.service" = {
     wantedBy = [ "multi-user.target" ];
-    text = "[Service]\nExecStart=/bin/sleep infinity\n";
+    text = "[Service]\nEnvironment=K3S_CLUSTER_INIT=true\nExecStart=/bin/sleep infinity\n";
   };
 }
 "#;
