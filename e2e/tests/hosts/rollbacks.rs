@@ -18,15 +18,15 @@ async fn annotate(one: &OneHost, key: &str, value: &str) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rollback_passes_a_check_against_downgrades_and_survives_a_partition() -> Result<()> {
+async fn a_rollback_passes_a_check_against_downgrades_and_survives_accidents() -> Result<()> {
     if skipped() {
         return Ok(());
     }
-    let one = OneHost::start(&[]).await?;
+    let mut one = OneHost::start(&[]).await?;
     let check = r#"[ "$(cat "$1/etc/content")" -ge "$(cat /etc/content || echo 0)" ] ||
         { echo this is a downgrade; exit 1; }"#;
     one.write("check.sh", check)?;
-    let hang = "while [ -e /var/block ]; do touch /var/reached; sleep 0.05; done";
+    let hang = "while [ -e /run/block ]; do touch /var/reached; sleep 0.05; done";
     let first = one.push("1", hang)?;
     one.configure(json!({})).await?;
     one.applied(&first).await?;
@@ -36,7 +36,8 @@ async fn a_rollback_passes_a_check_against_downgrades_and_survives_a_partition()
     ensure!(one.running()? == "1");
 
     one.units(&[])?;
-    one.applied(&one.push("3", "")?).await?;
+    let third = one.push("3", "")?;
+    one.applied(&third).await?;
     one.configure(json!({"ref": first})).await?;
     let message = one.reason("RolledBack").await?;
     ensure!(message.contains("a pre-switch check"), "{message}");
@@ -45,18 +46,29 @@ async fn a_rollback_passes_a_check_against_downgrades_and_survives_a_partition()
     // A cluster marks the configuration that it rolls back.
     let failure = r#"{"attempt":"a","step":"NodeReady","message":"not ready"}"#;
     annotate(&one, FAILED_ROLLOUT, failure).await?;
-    one.on_host("touch /var/block")?;
+    one.on_host("touch /run/block")?;
     let retry = json!({"ref": first, "activation": {"confirmTimeout": "5s"}});
     one.configure(retry).await?;
 
     // No confirmation arrives, and the host must still not return to the failed system.
     one.until("[ -e /var/reached ]").await?;
     one.host()?.set_link(false)?;
-    one.on_host("rm /var/block")?;
+    one.on_host("rm /run/block")?;
     one.until("[ ! -e /run/nio/activation ]").await?;
     ensure!(one.running()? == "1", "{:?}", one.switches()?);
     one.host()?.set_link(true)?;
     one.applied(&first).await?;
+
+    // Nor may a power cut bring it back.
+    one.configure(json!({"ref": third})).await?;
+    one.applied(&third).await?;
+    one.on_host("rm /var/reached && touch /run/block")?;
+    one.configure(json!({"ref": first})).await?;
+    one.until("[ -e /var/reached ]").await?;
+    one.power_cycle()?;
+    ensure!(one.running()? == "1", "{:?}", one.switches()?);
+    one.applied(&first).await?;
+    ensure!(one.running()? == "1", "{:?}", one.switches()?);
     one.no_guard_is_left().await
 }
 

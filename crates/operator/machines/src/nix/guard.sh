@@ -27,7 +27,8 @@
 # RESTART is a service that restarts with the switch and with its rollback, because a file that it reads has changed.
 #
 # With ROLLBACK=yes the new system is first made to run only (`test`). Profile and boot entry
-# follow when it is confirmed, so that a host which is rebooted before that comes up as it was.
+# follow when it is confirmed, so that a host which is rebooted before that comes up as it was. Only a return
+# may get its boot entry first.
 #
 # A host with etcd data does not go back to a system without Kubernetes while it is a member, nor once the new system has
 # raised the version of that data.
@@ -352,11 +353,27 @@ commit() {
   finish
 }
 
+# Makes the system of a return the boot default before its switch, so that a power cut does not bring back the one that has failed.
+# Another kernel needs its trial. The root stays, so that undoing the return restores the boot default.
+preselect_return() {
+  [ "$rollback/$action" = yes/switch ] && [ ! -d "$trial" ] && is_known_return || return 0
+  ! has_other_kernel "$system" "$before_profile" || return 0
+  mkdir -p "$boot_roots" && ln -sfn "$system" "$boot_roots/${system##*/}" &&
+    run_logged env NIXOS_NO_CHECK="$no_check" "$system/bin/switch-to-configuration" boot
+}
+
+has_booted_into_return() {
+  [ "$is_return" = yes ] && [ "$state" != rolling-back ] && [ "$boot" != "$(boot_id)" ] &&
+    [ "$(readlink -f "$running")" = "$system" ]
+}
+
 # Ends what a guard has left that was killed, or whose host was rebooted.
 recover() {
   load && ! is_settled || return 0
   use_programs_of_before
   if [ "$state" = committing ] && { is_for_next_boot || [ "$(readlink -f "$running")" = "$system" ]; }; then
+    commit
+  elif has_booted_into_return; then
     commit
   elif [ "$boot" = "$(boot_id)" ]; then
     undo killed ''
@@ -402,6 +419,7 @@ change() {
       return
     }
   fi
+  preselect_return
   if [ "$action" != boot ]; then
     now=test
     [ "$rollback" = yes ] || now=$action

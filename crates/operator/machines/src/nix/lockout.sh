@@ -73,12 +73,15 @@ network_changes() {
     }' "$1" -
 }
 
-# Whether a return from a failed update cannot be what keeps NICO out: the host has had that system confirmed before, and the network and
-# the settings of SSH are as they were when NICO started the return.
+# Whether the change returns from a failed update to a system that was confirmed on this host, with the same settings of SSH.
+is_known_return() {
+  [ "$is_return" = yes ] && readlink -f "$profile"-*-link | grep -qxF "$system" || return
+  [ ! -e "$system/etc/ssh" ] || diff -r "$before/etc/ssh" "$system/etc/ssh" >/dev/null 2>&1
+}
+
+# Whether such a return cannot be what keeps NICO out, because the network is as it was when NICO started the return.
 is_safe_return() {
-  [ "$is_return" = yes ] && [ -s "$lock/network" ] || return
-  readlink -f "$profile"-*-link | grep -qxF "$system" || return
-  [ ! -e "$system/etc/ssh" ] || diff -r "$before/etc/ssh" "$system/etc/ssh" >/dev/null 2>&1 || return
+  is_known_return && [ -s "$lock/network" ] || return
   differences=$(network_changes "$lock/network") && [ -z "$differences" ]
 }
 

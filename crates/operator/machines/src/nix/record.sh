@@ -111,7 +111,7 @@ remove_record() {
 
 record_fields='attempt system action rollback boot before before_link before_profile files files_before state cause status'
 record_fields="$record_fields deferred failing broken stays script lost unrestored boot_seconds untried leftovers before_fallback"
-record_fields="$record_fields etcd_before restarts"
+record_fields="$record_fields etcd_before restarts is_return"
 
 clear_record() {
   for name in $record_fields; do eval "$name="; done

@@ -68,6 +68,8 @@ guard() {
 # usage: change ATTEMPT SYSTEM [ROLLBACK TRIAL-SECONDS ACTION]
 change() { guard start "$1" "$store-$2" "${5-switch}" "${3-yes}" 20 600 '' 600 0 "${is_return-no}" "${4-300}" "${may_reboot-yes}"; }
 confirmed() { may_reboot=no CONFIRM=yes change "$@"; }
+boot_default() { sed -n '2s|.*init=.*-\(.*\)/init|\1|p' /boot/grub/grub.cfg; }
+boot_again() { boot "$(boot_default)"; }
 restore() { rm -rf "${stored[@]}" /test/* && cp -a "/states/$1/." /; }
 
 problem() {
@@ -89,6 +91,8 @@ state idle '' generation=1 install
 state activating idle record.state=activating "KILL='new test' change a new"
 state waiting idle record.state=waiting 'KILL=wait change a new'
 state rebooted waiting record.state=waiting 'boot old'
+state returning idle record.state=activating "confirmed b new; KILL='old test' is_return=yes change a old"
+state rebooted-in-return returning "current=$store-old" boot_again
 state committing idle record.state=committing "KILL='new boot' confirmed a new"
 state rolling-back idle record.state=rolling-back "KILL='old test' change a new"
 state rolled-back idle login=awaited 'change a new'
@@ -128,7 +132,7 @@ play() {
   [ "$is_reset/$has_to_reset/$FAIL" != /yes/ ] || problem "$run the host is not reset"
   [[ ! $(</test/errors) =~ (unbound variable|parameter not set|not found|[Ss]yntax error|arithmetic) ]] || problem "$run $(</test/errors)"
 
-  default=$(sed -n '2s|.*init=\(.*\)/init|\1|p' /boot/grub/grub.cfg)
+  default=$store-$(boot_default)
   [ -n "$(find /nix/var/nix -lname "$default")" ] || problem "$run nothing keeps the boot default $default from the garbage collector"
   case ${default##*-}/$1/$2 in
   broken/* | firewall/* | next/*/'change b next' | new/@(activating|waiting|rebooted|roll*)/*)
@@ -162,17 +166,26 @@ for wait in 10200/10200 99999/10320; do
     problem "with a peer that returns at ${wait%/*}, the rollback ends at $now"
 done
 
+has_only() { [ "$(readlink -f /run/current-system /nix/var/nix/profiles/system "$store-$(boot_default)" | uniq)" = "$store-$1" ]; }
+
 # usage: unconfirmed_return SYSTEM EXPECTED-SYSTEM [PREPARATION]
 unconfirmed_return() {
   restore idle && confirmed a firewall && rm /run/rules && confirmed b new && eval "${3-}"
   is_return=yes may_reboot=no change c "$1"
-  [ "$(readlink -f /run/current-system /nix/var/nix/profiles/system | uniq)" = "$store-$2" ] ||
-    problem "an unconfirmed return to $1 does not end in $2: $(cat /test/report /test/errors)"
+  has_only "$2" || problem "an unconfirmed return to $1 does not end in $2: $(cat /test/report /test/errors)"
   [ ! -e /run/nio/lockout ] || problem "after a return to $1, a host that may not reboot waits for a login"
 }
 unconfirmed_return old old
 unconfirmed_return firewall new
 unconfirmed_return next new
+
+restore rebooted-in-return && guard confirm a 600
+has_only old || problem "a return is not kept after a power cut: $(cat /test/report /test/errors)"
+restore idle && KILL='wait' is_return=yes change a next
+[ "$(boot_default)" = old ] || problem "a return to an unknown system becomes the boot default without a confirmation"
+restore without-kernel && confirmed b kernel yes 0 && boot kernel && KILL='wait' is_return=yes change c new
+[ "$(boot_default)" = kernel ] || problem "a return to another kernel becomes the boot default without a trial"
+
 unconfirmed_return old new "mkdir -p $store-{old,new}/etc/ssh && echo key >$store-new/etc/ssh/authorized_keys"
 
 echo "$runs runs, $problems problems"
