@@ -83,7 +83,9 @@ async fn report(cluster: &mut Cluster<'_>) -> Result<()> {
         cluster.lab.apply(&secret.to_string()).await?;
         providers.push(json!({"name": name, "type": name, "secretRef": {"name": name}}));
     }
-    cluster.patch(json!({"notifications": providers})).await?;
+    // The worker that stops at the end must be reported, and not rolled back.
+    let spec = json!({"notifications": providers, "rollout": {"watchTime": "1s"}});
+    cluster.patch(spec).await?;
     cluster
         .is_refused(
             &["notify", "home"],
