@@ -20,6 +20,7 @@ if [ ! -e "$shim" ]; then
   cat >"$shim" <<'END'
 #!/bin/sh
 # Stands for the shim of containerd, and its child for the container `pause`.
+printf containerd-shim >/proc/self/comm
 sleep infinity &
 wait
 END
