@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The tests make hosts of namespaces. Their Pods need the controllers of the machine's root cgroup.
       options: --privileged --init --cgroupns=host
       volumes: ["/lib/modules:/lib/modules:ro", "/usr/local/lib/android:/android"]

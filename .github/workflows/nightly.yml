@@ -17,7 +17,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     container: &container
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The tests make hosts of namespaces. Their Pods need the controllers of the machine's root cgroup.
       options: --privileged --init --cgroupns=host
       volumes: ["/lib/modules:/lib/modules:ro", "/usr/local/lib/android:/android", "/mnt:/mnt"]
@@ -93,8 +93,8 @@ jobs:
         # These tests cover both architectures on any host.
         if: runner.arch == 'X64'
         run: |
-          rustup toolchain install 1.95 --profile minimal
-          cargo +1.95 test --locked -p nico-enrolment --lib real_nixpkgs -- --ignored
+          rustup toolchain install 1.100 --profile minimal
+          cargo +1.100 test --locked -p nico-enrolment --lib real_nixpkgs -- --ignored
 
   vm:
     runs-on: ubuntu-24.04

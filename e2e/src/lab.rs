@@ -82,8 +82,9 @@ pub fn nico_binary() -> Result<PathBuf> {
         return Ok(path.into());
     }
     let test = std::env::current_exe()?;
-    let target = test.ancestors().nth(2).unwrap_or(Path::new("/"));
-    let nico = target.join("nico");
+    // Cargo puts a test in `PROFILE/build/PACKAGE/HASH/out`.
+    let profile = test.ancestors().nth(5).unwrap_or(Path::new("/"));
+    let nico = profile.join("nico");
     ensure!(
         nico.is_file(),
         "{} is not there: `cargo build --bin nico`, or set NICO_BIN",

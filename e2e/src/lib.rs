@@ -19,6 +19,9 @@ pub mod real;
 mod rights;
 mod waiting;
 
+// Only tests use this crate. As a normal dependency, it gives `cargo build --bin nico` the features of the test build.
+use nico_git as _;
+
 pub use api::{ApiServer, Client, with_each_kubectl};
 pub use helm::Helm;
 pub use lab::{Lab, kubeadm_or_skip, nico_binary, say, skipped, skipped_without};

@@ -165,7 +165,7 @@ impl Writing {
         request.patience.ready = self.ready_timeout;
         request.patience.settle = self.settle;
         request.patience.total = self.wait;
-        let api = Some(&self.api).filter(|_| !options.without_kubernetes);
+        let api = (!options.without_kubernetes).then_some(&self.api);
         let mut observer = self.source.observer(api, &mut request).await?;
         let cluster = observer.observe().await;
         let mut plan = Plan::of(&cluster, &request);

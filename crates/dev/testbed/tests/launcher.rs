@@ -64,9 +64,10 @@ fn nico() -> Result<PathBuf> {
         return Ok(path.into());
     }
     let test = std::env::current_exe()?;
+    // Cargo puts a test in `PROFILE/build/PACKAGE/HASH/out`.
     let nico = test
         .ancestors()
-        .nth(2)
+        .nth(5)
         .context("a target directory")?
         .join("nico");
     ensure!(

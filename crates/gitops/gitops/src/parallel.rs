@@ -26,7 +26,7 @@ impl Permit {
     /// other items are done.
     fn take() -> Option<Self> {
         let one_more = |count| (count < 2 * (*CORES - 1)).then_some(count + 1);
-        let taken = HELPERS.fetch_update(Relaxed, Relaxed, one_more);
+        let taken = HELPERS.try_update(Relaxed, Relaxed, one_more);
         taken.ok().map(|_| Self)
     }
 }

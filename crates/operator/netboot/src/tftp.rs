@@ -69,10 +69,9 @@ pub(crate) fn answer(packet: &[u8], find: impl FnOnce(&str) -> Option<Bytes>) ->
         return Some(error(0, "use the mode octet"));
     }
     let option = |name: &str| {
-        options
-            .chunks_exact(2)
-            .find(|it| it[0].eq_ignore_ascii_case(name))
-            .map(|it| it[1])
+        let (pairs, _) = options.as_chunks();
+        let found = pairs.iter().find(|[key, _]| key.eq_ignore_ascii_case(name));
+        found.map(|[_, value]| *value)
     };
     let block_size = option("blksize")
         .and_then(|it| it.parse().ok())

@@ -41,7 +41,7 @@ pub(crate) fn of_kind<'a>(
         let own = metadata["namespace"].as_str().filter(|it| !it.is_empty());
         let is_nico = object["apiVersion"].as_str()?.contains(".homystack.com/");
         let matches = is_nico && object["kind"] == kind && own.is_none_or(|it| it == namespace);
-        Some((metadata["name"].as_str()?, manifest)).filter(|_| matches)
+        matches.then_some((metadata["name"].as_str()?, manifest))
     });
     named.collect()
 }

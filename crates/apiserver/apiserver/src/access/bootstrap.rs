@@ -71,14 +71,13 @@ fn role(name: &str, options: &[&str]) -> Value {
         "kind": "ClusterRole", "apiVersion": format!("{GROUP}/v1"),
         "metadata": metadata(name), "rules": [],
     });
-    for option in options.chunks_exact(2) {
+    for option in options.as_chunks().0 {
         match option {
             ["in", other] => role["metadata"]["labels"][label(other)] = "true".into(),
             [_, other] => {
                 role["aggregationRule"] =
                     json!({"clusterRoleSelectors": [{"matchLabels": {label(other): "true"}}]});
             }
-            _ => {}
         }
     }
     role

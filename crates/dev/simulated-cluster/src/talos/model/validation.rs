@@ -219,7 +219,7 @@ pub fn install_disk(
             "transport": disk.transport, "rotational": false, "readonly": disk.readonly, "cdrom": false,
             "symlinks": [link(disk)]});
         if selector::evaluate(&expression, "disk", &spec)? {
-            return Ok(Some(disk.name).filter(|_| !disk.readonly));
+            return Ok((!disk.readonly).then_some(disk.name));
         }
     }
     Err(format!("no disks matched the expression: {expression}"))

@@ -27,7 +27,7 @@ pub(super) fn of_explanations<'a>(
         for (index, notice) in notices.enumerate() {
             if notice.sync.is_none() || !shown.contains(&notice) {
                 let service =
-                    Some(&explanation.service).filter(|_| index == 0 && notice.level > Level::Info);
+                    (index == 0 && notice.level > Level::Info).then_some(&explanation.service);
                 lines.extend(of_notice(&explanation.cluster, notice, service, width));
                 shown.push(notice);
             }

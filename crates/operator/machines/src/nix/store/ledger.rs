@@ -159,7 +159,7 @@ mod tests {
         records.own.insert(path("a"), 2);
         ledger.replace(&records).unwrap();
         let after = Ledger::new(file).read().unwrap();
-        assert_eq!(after.periods, Vec::from_iter([3..=4]));
+        assert_eq!(after.periods, Vec::from_iter(Some(3..=4)));
         assert_eq!(after.written, [path("b")].into());
         assert_eq!(after.own, records.own);
     }
