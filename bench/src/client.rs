@@ -89,7 +89,7 @@ impl Endpoint {
         let (Some(cluster), Some(user)) = (cluster, user) else {
             bail!("the kubeconfig has no cluster, or no user");
         };
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(nico_tls::provider());
         let mut roots = rustls::RootCertStore::empty();
         roots.add(CertificateDer::from_pem_slice(
             &cluster.certificate_authority_data,

@@ -125,11 +125,9 @@ impl Database {
             .mode(0o600)
             .open(&file)
             .map_err(failed)?;
-        let redb = FileBackend::new(opened).and_then(|backend| {
-            redb::Database::builder()
-                .set_cache_size(CACHE_BYTES)
-                .create_with_backend(backend)
-        });
+        let redb = redb::Database::builder()
+            .set_cache_size(CACHE_BYTES)
+            .create_with_backend(FileBackend::new(opened));
         let redb = redb.map_err(|error| match error {
             DatabaseError::DatabaseAlreadyOpen => OpenError::InUse(directory.to_owned()),
             other => unreadable(other.into()),

@@ -284,7 +284,8 @@ fn certificates(
     let issuer = Issuer::new(authority, authority_key);
     let key = KeyPair::generate()?;
     let signed = CertificateParams::new(vec![address.to_string()])?.signed_by(&key, &issuer)?;
-    let config = ServerConfig::builder()
+    let config = ServerConfig::builder_with_provider(nico_tls::provider().into())
+        .with_safe_default_protocol_versions()?
         .with_no_client_auth()
         .with_single_cert(
             vec![signed.der().clone()],

@@ -29,7 +29,7 @@ impl Files {
             let path = files.path(name);
             std::fs::create_dir(&path).map_err(io(format!("make {}", path.display())))?;
         }
-        let key = rcgen::KeyPair::generate()?;
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         files.write("service-accounts.key", &key.serialize_pem())?;
         files.write("service-accounts.pub", &key.public_key_pem())?;
         let tokens = format!("{},admin,admin,system:masters\n", files.token);

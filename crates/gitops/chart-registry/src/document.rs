@@ -3,7 +3,7 @@
 use nico_yaml::scalar;
 use serde_json::{Map, Value};
 use serde_saphyr::Error;
-use serde_saphyr::granit_parser::{self, Event, Parser, ScalarStyle};
+use serde_saphyr::granit_parser::{self, Event, Parser};
 use serde_saphyr::options::{DuplicateKeyPolicy, NonFiniteFloatPolicy};
 
 /// The bytes that are parsed again and again for one text, before it counts as wrong.
@@ -62,7 +62,13 @@ fn with_booleans(text: &str) -> String {
         let Ok((event, span)) = event else {
             return text.to_owned();
         };
-        if let Event::Scalar(word, ScalarStyle::Plain, _, None) = event
+        if let Event::Scalar {
+            value: word,
+            style,
+            tag: None,
+            ..
+        } = event
+            && style.is_plain()
             && let Some(truth) = scalar::old_boolean(&word).or(scalar::boolean(&word))
             && let Some(bytes) = span.byte_range()
         {
@@ -98,24 +104,18 @@ fn cause(error: &Error) -> String {
     }
 }
 
-/// Adds the spaces that YAML demands and Go's parser does without: before a comment, and before a
-/// further line of a quoted text. They change no value. None for any other error.
+/// Adds the space before a comment, which YAML demands and Go's parser does without. None for any other error.
 fn loosen(text: &mut String, error: &Error) -> Option<()> {
-    let (message, place) = (error.to_string(), error.location()?);
+    if !error.to_string().contains("comments must be separated") {
+        return None;
+    }
+    let place = error.location()?;
     let before = usize::try_from(place.line()).ok()?.checked_sub(1)?;
     let lines = text.split_inclusive('\n').take(before);
     let start: usize = lines.map(str::len).sum();
-    if message.contains("indentation in multiline quoted scalar") {
-        let deeper = " ".repeat(usize::try_from(place.column()).ok()? + 64);
-        text.insert_str(start, &deeper);
-    } else if message.contains("comments must be separated") {
-        let column = usize::try_from(place.column()).ok()?.checked_sub(1)?;
-        let (offset, letter) = text[start..].char_indices().nth(column)?;
-        (letter == '#').then(|| text.insert(start + offset, ' '))?;
-    } else {
-        return None;
-    }
-    Some(())
+    let column = usize::try_from(place.column()).ok()?.checked_sub(1)?;
+    let (offset, letter) = text[start..].char_indices().nth(column)?;
+    (letter == '#').then(|| text.insert(start + offset, ' '))
 }
 
 fn strictly(text: &str) -> Parsed {

@@ -114,8 +114,9 @@ enum Level {
 impl Config {
     /// Reads the text of a configuration.
     pub fn parse(text: &str) -> Result<Self, Error> {
+        let options = serde_saphyr::options! { coerce_quoted_scalars: true };
         // serde gives no value for a file with nothing but comments.
-        let file: Option<File> = serde_saphyr::from_str(text)
+        let file: Option<File> = serde_saphyr::from_str_with_options(text, options)
             .map_err(|error| Error::Malformed(what_is_wrong(&error)))?;
         let file = file.unwrap_or_default();
         let mut config = Self::default();
@@ -360,7 +361,7 @@ mod tests {
              providers: {cert-manager.io: cert-manager/cert-manager}\n\
              outside: [ConfigMap flux-system/a, Namespace media]\n\
              ingressClasses: [internal]\n\
-             secretReadsADay: 5000\n\
+             secretReadsADay: '5000'\n\
              strictSubstitution: true\n\
              conventions:\n\
              \x20 path: ./apps/{namespace}/{name}/**\n\
@@ -427,7 +428,7 @@ mod tests {
             ("- a", "line 1, column 1: fields are expected here"),
             (
                 "ignore: []\nignore: []",
-                "line 2, column 1: duplicate mapping key: ignore not allowed here",
+                "line 2, column 1: duplicate mapping key `ignore` is not allowed here",
             ),
             (
                 "conventions: {path: 'a['}",

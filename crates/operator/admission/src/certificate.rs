@@ -33,7 +33,7 @@ impl Certificate {
             verify_server_name(&parsed, &ServerName::try_from(host.as_str()).ok()?).ok()?;
         }
         let key = PrivateKeyDer::from_pem_slice(&data.get(KEY)?.0).ok()?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(nico_tls::provider());
         let builder = ServerConfig::builder_with_provider(provider);
         let builder = builder.with_safe_default_protocol_versions().ok()?;
         let config = builder

@@ -117,7 +117,7 @@ impl Repository {
         cluster: &str,
     ) -> Result<Self, Error> {
         // The HTTP client needs a default provider, which may have been installed already.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = nico_tls::provider().install_default();
         // A large download may take any time, as long as it makes progress.
         let options = ClientOptions::new()
             .with_allow_http(true)

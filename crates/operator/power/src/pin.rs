@@ -3,7 +3,6 @@
 use std::sync::{Arc, OnceLock};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::ring::default_provider;
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
@@ -19,7 +18,7 @@ pub(crate) struct Pin {
 
 impl Pin {
     pub(crate) fn config(fingerprint: &str) -> (Arc<Self>, ClientConfig) {
-        let provider = default_provider();
+        let provider = nico_tls::provider();
         let pin = Arc::new(Self {
             trusted: fingerprint.replace(':', "").to_lowercase(),
             algorithms: provider.signature_verification_algorithms,

@@ -146,7 +146,7 @@ fn request(
     };
     let mut request = Request::builder().method(method).uri(fill(url, escape_url));
     for (name, value) in &plug.headers {
-        request = request.header(name, fill(value, str::to_owned));
+        request = request.header(name, fill(value, str::to_owned).into_bytes());
     }
     let (type_, body) = match body.unwrap_or_default() {
         text if text.parse().is_ok_and(|it: Value| it.is_object()) => {

@@ -99,7 +99,7 @@ impl Web {
         mut request: Request<String>,
         authorization: Option<String>,
     ) -> Result<Response<Vec<u8>>, Error> {
-        if let Some(value) = authorization.and_then(|it| it.parse().ok()) {
+        if let Some(value) = authorization.and_then(|it| it.into_bytes().try_into().ok()) {
             request.headers_mut().insert(AUTHORIZATION, value);
         }
         self.client

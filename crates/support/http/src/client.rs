@@ -252,7 +252,7 @@ fn tls_config(roots: RootCertStore) -> ClientConfig {
 }
 
 fn tls_builder(roots: RootCertStore) -> ConfigBuilder<ClientConfig, WantsClientCert> {
-    ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into())
+    ClientConfig::builder_with_provider(nico_tls::provider().into())
         .with_safe_default_protocol_versions()
         .expect("ring has ciphers for the default versions")
         .with_root_certificates(roots)

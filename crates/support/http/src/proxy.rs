@@ -71,11 +71,14 @@ impl Proxy {
         }
         let exceptions = read(["NO_PROXY", "no_proxy"]).map_or_else(String::new, |(_, text)| text);
         // Validate the value without NO_PROXY, which would hide a missing host.
-        let all = Matcher::builder().all(text.clone()).build();
+        let all = Matcher::builder().all(text.clone()).build_lossy();
         if all.intercept(server).is_none() {
             return Err(invalid("has no host"));
         }
-        let matcher = Matcher::builder().all(text.clone()).no(exceptions).build();
+        let matcher = Matcher::builder()
+            .all(text.clone())
+            .no(exceptions)
+            .build_lossy();
         Ok(matcher.intercept(server).map(|found| Self {
             url: found.uri().clone(),
             authorization: found.basic_auth().cloned(),

@@ -28,8 +28,6 @@ pub(crate) fn normalize(text: &str) -> Cow<'_, str> {
 fn rewrite(text: &str, error: &ScanError) -> Option<String> {
     let (before, rest) = text.split_at_checked(error.marker().byte_offset()?)?;
     let rest = match error.kind() {
-        // Leading spaces are not part of the value of a quoted string.
-        ErrorKind::InvalidQuotedScalarIndent => format!("{:32}{rest}", ""),
         ErrorKind::CommentNotSeparated => format!(" #{}", rest.strip_prefix('#')?),
         ErrorKind::PlainScalarStartsWithDashFlowIndicator => {
             format!("'-'{}", rest.strip_prefix('-')?)

@@ -42,7 +42,6 @@ pub(crate) fn read_as(
     }
     let mut reader = Reader {
         dialect,
-        text,
         start,
         open: Vec::new(),
         anchors: HashMap::new(),
@@ -52,7 +51,7 @@ pub(crate) fn read_as(
     let mut parser = parser(text);
     loop {
         match parser.next_event() {
-            None | Some(Ok((Event::StreamEnd, _))) => return Ok(reader.documents),
+            None | Some(Ok((Event::StreamEnd { .. }, _))) => return Ok(reader.documents),
             Some(Ok((event, span))) => reader.event(event, &span)?,
             Some(Err(error)) => {
                 let origin = reader.origin(error.marker().line());
@@ -79,8 +78,8 @@ pub fn comments(text: &str) -> Vec<Comment> {
     let mut parser = parser(text);
     while let Some(Ok((event, span))) = parser.next_event() {
         match event {
-            Event::StreamEnd => break,
-            Event::Comment(..) => comments.extend(span.byte_range().map(|bytes| Comment {
+            Event::StreamEnd { .. } => break,
+            Event::Comment { .. } => comments.extend(span.byte_range().map(|bytes| Comment {
                 line: span.start.line(),
                 column: span.start.col(),
                 bytes,
@@ -103,13 +102,15 @@ pub fn without_comments(text: &str) -> String {
 }
 
 pub(crate) fn parser(text: &str) -> Parser<'_, StrInput<'_>> {
-    let options = granit_parser::options! { max_buffered_comment_events: 10_000 };
+    let options = granit_parser::options! {
+        block_scalar_eof_without_line_feed: true,
+        max_buffered_comment_events: 10_000,
+    };
     Parser::new_from_str_with_options(text, options)
 }
 
-struct Reader<'text> {
+struct Reader {
     dialect: Dialect,
-    text: &'text str,
     start: Origin,
     open: Vec<Open>,
     anchors: HashMap<usize, Node>,
@@ -125,7 +126,7 @@ struct Open {
     children: Vec<Node>,
 }
 
-impl Reader<'_> {
+impl Reader {
     fn origin(&self, line: usize) -> Origin {
         Origin {
             file: self.start.file.clone(),
@@ -139,25 +140,30 @@ impl Reader<'_> {
             ..Node::default()
         };
         match event {
-            Event::Scalar(text, style, anchor, tag) => {
-                let text = self.without_added_break(&text, style, span);
-                let is_plain = style == ScalarStyle::Plain;
+            Event::Scalar {
+                value,
+                style,
+                anchor_id,
+                tag,
+                ..
+            } => {
+                let (text, is_plain) = (&value, style.is_plain());
                 let value = match self.dialect {
                     Dialect::Strict => scalar(text, is_plain, tag.as_deref().map(Tag::suffix)),
                     Dialect::Kubectl => manifests::scalar(text, is_plain, tag.as_deref()),
                 };
                 let mut node = here.with(value.map_err(|message| here.error(message))?);
                 node.style = match style {
-                    ScalarStyle::SingleQuoted => Style::SingleQuoted,
-                    ScalarStyle::Literal | ScalarStyle::Folded => {
+                    ScalarStyle::SingleQuoted { .. } => Style::SingleQuoted,
+                    ScalarStyle::Literal { .. } | ScalarStyle::Folded { .. } => {
                         Style::Block(self.origin(span.start.line()).line)
                     }
                     _ => Style::Other,
                 };
-                self.place(node, anchor);
+                self.place(node, anchor_id);
             }
-            Event::Alias(anchor) => {
-                let Some(node) = self.anchors.get(&anchor) else {
+            Event::Alias { anchor_id, .. } => {
+                let Some(node) = self.anchors.get(&anchor_id) else {
                     return Err(here.error("the alias is used inside its own anchor"));
                 };
                 let (bytes, depth) = extent(node);
@@ -167,13 +173,13 @@ impl Reader<'_> {
                 }
                 self.place(node.clone(), 0);
             }
-            Event::SequenceStart(_, anchor, _) => {
-                self.begin(here.with(Value::List(Vec::new())), anchor)?;
+            Event::SequenceStart { anchor_id, .. } => {
+                self.begin(here.with(Value::List(Vec::new())), anchor_id)?;
             }
-            Event::MappingStart(_, anchor, _) => {
-                self.begin(here.with(Value::Map(Vec::new())), anchor)?;
+            Event::MappingStart { anchor_id, .. } => {
+                self.begin(here.with(Value::Map(Vec::new())), anchor_id)?;
             }
-            Event::SequenceEnd | Event::MappingEnd => {
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => {
                 if let Some(mut open) = self.open.pop() {
                     open.node.value = if open.node.is_map() {
                         Value::Map(match self.dialect {
@@ -189,16 +195,6 @@ impl Reader<'_> {
             _ => {}
         }
         Ok(())
-    }
-
-    /// The parser ends a block scalar with a line break even where the file has none. Go does not.
-    fn without_added_break<'a>(&self, text: &'a str, style: ScalarStyle, span: &Span) -> &'a str {
-        let is_block = matches!(style, ScalarStyle::Literal | ScalarStyle::Folded);
-        let is_last = span.end.byte_offset() == Some(self.text.len());
-        if is_block && is_last && !self.text.trim_end_matches(' ').ends_with(['\n', '\r']) {
-            return text.strip_suffix('\n').unwrap_or(text);
-        }
-        text
     }
 
     fn begin(&mut self, node: Node, anchor: usize) -> Result<(), Error> {

@@ -9,7 +9,6 @@ use rcgen::{
     CertificateParams, DistinguishedName, DnType, DnValue, ExtendedKeyUsagePurpose, Issuer,
     KeyPair, KeyUsagePurpose, PublicKeyData, SignatureAlgorithm,
 };
-use rustls::crypto::ring::default_provider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, Signer};
@@ -177,7 +176,7 @@ fn certified(
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
 ) -> Result<CertifiedKey, CredentialsError> {
-    CertifiedKey::from_der(chain, key, &default_provider()).map_err(|error| match error {
+    CertifiedKey::from_der(chain, key, &nico_tls::provider()).map_err(|error| match error {
         rustls::Error::InconsistentKeys(_) => CredentialsError::Mismatch,
         rustls::Error::InvalidCertificate(_) => CredentialsError::Certificate("the certificate"),
         _ => CredentialsError::Key,

@@ -115,13 +115,16 @@ impl Proxy {
         // The exceptions are asked first: a proxy that is not needed may be of any kind.
         let exceptions = read("NO_PROXY").unwrap_or_default();
         let needed = Matcher::builder().all("http://proxy").no(exceptions);
-        let is_needed = needed.build().intercept(&address.uri("https")).is_some();
+        let is_needed = needed
+            .build_lossy()
+            .intercept(&address.uri("https"))
+            .is_some();
         is_needed.then(|| parse(&url)).transpose()
     }
 }
 
 fn parse(url: &str) -> Result<Intercept, ProxyError> {
-    let matcher = Matcher::builder().all(url.trim().to_owned()).build();
+    let matcher = Matcher::builder().all(url.trim().to_owned()).build_lossy();
     let proxy = matcher.intercept(&Uri::from_static("https://node"));
     let is_supported = |proxy: &Intercept| {
         matches!(

@@ -8,7 +8,6 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor};
-use rustls::crypto::ring::default_provider;
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
@@ -71,7 +70,7 @@ pub(crate) enum Trust {
 
 impl Trust {
     pub(crate) fn client_config(&self) -> Arc<ClientConfig> {
-        let provider = default_provider();
+        let provider = nico_tls::provider();
         let verifier = Verifier {
             trust: self.clone(),
             algorithms: provider.signature_verification_algorithms,
@@ -132,7 +131,7 @@ pub(crate) fn is_signed_by(credentials: &Credentials, chain: &[CertificateDer<'_
             &credentials.roots,
             others,
             UnixTime::since_unix_epoch(std::time::Duration::from_secs(begin)),
-            default_provider().signature_verification_algorithms.all,
+            nico_tls::provider().signature_verification_algorithms.all,
         );
         verified.ok()
     };

@@ -7,7 +7,6 @@ use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     KeyUsagePurpose,
 };
-use rsa::RsaPrivateKey;
 use rsa::pkcs1::EncodeRsaPrivateKey as _;
 use serde_json::{Value, json};
 
@@ -98,6 +97,6 @@ fn authority(part: DnType, name: &str, key: PrivateKey) -> Made<Value> {
 
 /// PKCS#1.
 pub(crate) fn rsa_key(bits: usize) -> Made<String> {
-    let key = RsaPrivateKey::new(&mut rand::rng(), bits)?;
+    let key = rsa::PrivateKey::new(&mut rand::rng(), bits)?;
     Ok(pem("RSA PRIVATE KEY", key.to_pkcs1_der()?.as_bytes()))
 }

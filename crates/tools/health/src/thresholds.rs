@@ -128,8 +128,9 @@ impl Thresholds {
     /// # Errors
     /// When the section has a field that there is not, or a value that cannot be understood.
     pub fn of_file(text: &str) -> Result<Self, ThresholdsError> {
-        let file: Option<File> =
-            serde_saphyr::from_str(text).map_err(|error| ThresholdsError(error.to_string()))?;
+        let options = serde_saphyr::options! { coerce_quoted_scalars: true };
+        let file: Option<File> = serde_saphyr::from_str_with_options(text, options)
+            .map_err(|error| ThresholdsError(error.to_string()))?;
         Ok(file.unwrap_or_default().health)
     }
 }
@@ -183,7 +184,7 @@ mod tests {
     #[test]
     fn a_file_changes_what_it_names_and_other_sections_are_left_to_others() {
         let text =
-            "check:\n  anything: [1]\nhealth:\n  pending: 5m\n  suspended: 30d\n  restarts: 3\n";
+            "check:\n  anything: [1]\nhealth:\n  pending: 5m\n  suspended: 30d\n  restarts: '3'\n";
         let thresholds = Thresholds::of_file(text).expect("it can be read");
         let expected = Thresholds {
             pending: Span::minutes(5),

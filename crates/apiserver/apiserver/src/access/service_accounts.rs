@@ -282,7 +282,9 @@ mod tests {
     }
 
     fn accounts() -> ServiceAccounts {
-        let key = rcgen::KeyPair::generate().unwrap().serialize_pem();
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
+            .unwrap()
+            .serialize_pem();
         ServiceAccounts::new(SigningKey::from_pem(&key).unwrap())
     }
 

@@ -161,7 +161,9 @@ mod tests {
 
     #[test]
     fn the_same_file_gives_the_same_key_and_others_are_refused() {
-        let pem = rcgen::KeyPair::generate().unwrap().serialize_pem();
+        let pem = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
+            .unwrap()
+            .serialize_pem();
         let (one, same) = (
             SigningKey::from_pem(&pem).unwrap(),
             SigningKey::from_pem(&pem).unwrap(),

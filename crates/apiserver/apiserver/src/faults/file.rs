@@ -35,8 +35,9 @@ pub enum ReadError {
 /// # Errors
 /// If it is something else, or a rule can never be hit.
 pub fn read(text: &str) -> Result<Vec<Rule>, ReadError> {
-    let rules: Vec<Rule> =
-        serde_saphyr::from_str(text).map_err(|error| ReadError::Syntax(error.to_string()))?;
+    let options = serde_saphyr::options! { coerce_quoted_scalars: true };
+    let rules: Vec<Rule> = serde_saphyr::from_str_with_options(text, options)
+        .map_err(|error| ReadError::Syntax(error.to_string()))?;
     for (number, rule) in (1..).zip(&rules) {
         if let Some(why) = rule.useless() {
             return Err(ReadError::Useless { number, why });

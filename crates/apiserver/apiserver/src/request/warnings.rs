@@ -42,7 +42,8 @@ impl Warnings {
                 false => text.chars().take(CUT).collect(),
             };
             said += length(&text);
-            if let Ok(value) = HeaderValue::from_str(&format!("299 - {}", quoted(&text))) {
+            let warning = format!("299 - {}", quoted(&text));
+            if let Ok(value) = HeaderValue::from_bytes(warning.as_bytes()) {
                 headers.append(WARNING, value);
             }
         }

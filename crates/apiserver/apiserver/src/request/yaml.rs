@@ -18,6 +18,8 @@ where
     let options = serde_saphyr::options! {
         duplicate_keys: serde_saphyr::options::DuplicateKeyPolicy::LastWins,
         legacy_octal_numbers: true,
+        // Makes keys such as `y` and `off` booleans.
+        no_schema: true,
     };
     let document = first_document(bytes);
     serde_saphyr::with_deserializer_from_slice_with_options(document, options, read)

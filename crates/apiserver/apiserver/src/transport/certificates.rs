@@ -244,9 +244,11 @@ impl Certificates {
 
 impl Kept {
     fn make() -> Result<Self, CertificateError> {
-        let key = KeyPair::generate().map_err(failed(AUTHORITY))?;
+        let key =
+            KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(failed(AUTHORITY))?;
         let certificate = authority().and_then(|authority| authority.self_signed(&key));
-        let token_key = KeyPair::generate().map_err(failed("tokens"))?;
+        let token_key =
+            KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(failed("tokens"))?;
         Ok(Self {
             authority: Pair {
                 certificate: certificate.map_err(failed(AUTHORITY))?.pem(),
@@ -356,7 +358,7 @@ fn sign(
     parameters: &CertificateParams,
     issuer: &Issuer<'_, KeyPair>,
 ) -> Result<Pair, rcgen::Error> {
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let certificate = parameters.signed_by(&key, issuer)?;
     Ok(Pair {
         certificate: certificate.pem(),

@@ -41,7 +41,7 @@ pub fn server_config(
     certificates: &Certificates,
     public: Option<&Pair>,
 ) -> Result<ServerConfig, Box<dyn Error>> {
-    let mut provider = rustls::crypto::ring::default_provider();
+    let mut provider = nico_tls::provider();
     let suites = &mut provider.cipher_suites;
     suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
     let provider = Arc::new(provider);

@@ -92,7 +92,7 @@ impl Authority {
     pub(crate) fn keep(folder: &Path, kind: Kind) -> Result<Self, CertificateError> {
         let [certificate, key] = kind.files().map(|file| folder.join(file));
         if !key.exists() {
-            let pair = KeyPair::generate()?;
+            let pair = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
             let made = parameters(kind)?.self_signed(&pair)?;
             write(&certificate, &made.pem())?;
             write(&key, &pair.serialize_pem())?;
@@ -137,7 +137,7 @@ impl Authority {
     fn sign(&self, mut parameters: CertificateParams) -> Result<Pair, CertificateError> {
         limit(&mut parameters, CLIENT_YEARS);
         parameters.use_authority_key_identifier_extension = true;
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let certificate = parameters.signed_by(&key, &self.issuer)?;
         Ok(Pair {
             certificate: certificate.pem(),

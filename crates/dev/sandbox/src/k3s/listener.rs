@@ -128,7 +128,7 @@ fn tls(server: &Pair, clients: &str) -> Result<ServerConfig, ListenError> {
         ListenError::Tls(error.to_string())
     }
     let certificate = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).map_err(failed);
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(nico_tls::provider());
     let mut roots = RootCertStore::empty();
     roots.add(certificate(clients)?).map_err(failed)?;
     let clients = WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone())

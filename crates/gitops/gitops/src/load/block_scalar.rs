@@ -66,10 +66,3 @@ pub(super) fn refolded(text: &str) -> Option<String> {
     }
     Some(written + rest).filter(|written| written != text)
 }
-
-/// The text of a block scalar that ends at `end` of a file. The parser adds a line break where the file has none.
-pub(super) fn without_added_break<'a>(text: &'a str, file: &str, end: usize) -> &'a str {
-    let last_line = || file.rsplit('\n').next().unwrap_or_default();
-    let is_added = end >= file.len() && !last_line().trim().is_empty();
-    text.strip_suffix('\n').filter(|_| is_added).unwrap_or(text)
-}

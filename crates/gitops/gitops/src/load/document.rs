@@ -6,12 +6,11 @@ mod alias_keys;
 mod apostrophes;
 mod extent;
 mod fields;
-mod quoted_lines;
 mod spacing;
 
 use std::collections::HashMap;
 
-use granit_parser::{Event, Options, Parser, ScalarStyle, ScanError, Span, Tag};
+use granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, Span, Tag};
 
 use crate::catalogue::{FLX023, LOD002};
 use crate::finding::Finding;
@@ -79,9 +78,7 @@ pub fn parse(file: FileId, text: &str) -> Parsed {
     let masked = alias_keys::masked(apostrophes::masked(text, options), options);
     let parsed = read(file, text, &masked);
     let has = |part: &str| parsed.findings.iter().any(|it| it.message.contains(part));
-    let mended = if has(quoted_lines::REFUSAL) {
-        quoted_lines::masked(&masked, options)
-    } else if has("this is not YAML") {
+    let mended = if has("this is not YAML") {
         spacing::masked(&masked, options)
     } else {
         None
@@ -100,16 +97,20 @@ fn read(file: FileId, text: &str, masked: &str) -> Parsed {
         alias_bytes_left: ALIAS_BYTES.max(text.len().saturating_mul(ALIAS_FACTOR)),
     };
     let mut parser = Parser::new_from_str_with_options(masked, options());
+    let mut parsed_bytes = 0;
     loop {
         if reader.parsed.findings.len() >= MAX_FINDINGS {
             reader.give_up();
             break;
         }
         match parser.next_event() {
-            None | Some(Ok((Event::StreamEnd, _))) => break,
-            Some(Ok((event, span))) => reader.event(event, span),
+            None | Some(Ok((Event::StreamEnd { .. }, _))) => break,
+            Some(Ok((event, span))) => {
+                parsed_bytes = end_of(&span);
+                reader.event(event, span);
+            }
             Some(Err(error)) => {
-                reader.syntax_error(&error);
+                reader.syntax_error(&error, parsed_bytes);
                 // A second error on the way to the next document is not worth reporting.
                 if !matches!(parser.proceed_next_document(), Ok(true)) {
                     break;
@@ -122,6 +123,7 @@ fn read(file: FileId, text: &str, masked: &str) -> Parsed {
 
 fn options() -> Options {
     granit_parser::options! {
+        block_scalar_eof_without_line_feed: true,
         emit_unresolved_aliases: true,
         max_buffered_comment_events: 10_000,
         flow_nesting_limit: MAX_DEPTH,
@@ -182,33 +184,35 @@ struct Anchored {
 impl Reader<'_> {
     fn event(&mut self, event: Event<'_>, span: Span) {
         match event {
-            Event::DocumentStart(..) => {
+            Event::DocumentStart { .. } => {
                 self.builder = Builder {
                     start: start_of(&span),
                     ..Builder::default()
                 };
             }
-            Event::DocumentEnd => self.end_document(&span),
-            Event::Comment(text, _) => self.comment(&text, &span),
-            Event::Scalar(text, ScalarStyle::Plain, ..)
-                if alias_keys::is_masked(self.text, self.masked, start_of(&span)) =>
+            Event::DocumentEnd { .. } => self.end_document(&span),
+            Event::Comment { value, .. } => self.comment(&value, &span),
+            Event::Scalar { value, style, .. }
+                if style.is_plain()
+                    && alias_keys::is_masked(self.text, self.masked, start_of(&span)) =>
             {
-                let name = text.get(1..).unwrap_or_default();
+                let name = value.get(1..).unwrap_or_default();
                 match alias_keys::anchor(self.text, &self.builder.anchors, name) {
                     Some(anchor) => self.alias(anchor, &span),
-                    None => self.event(Event::UnresolvedAlias(name.into()), span),
+                    None => self.event(Event::unresolved_alias(name.into()), span),
                 }
             }
-            Event::Scalar(text, style, anchor, tag) => {
+            Event::Scalar {
+                value,
+                style,
+                anchor_id,
+                tag,
+                ..
+            } => {
                 let range = start_of(&span)..end_of(&span);
-                let restored =
-                    quoted_lines::restored(range.clone(), self.text, self.masked, options)
-                        .or_else(|| apostrophes::restored(&text, range, self.text, self.masked));
-                let mut text = restored.as_deref().unwrap_or(&text);
-                if matches!(style, ScalarStyle::Literal | ScalarStyle::Folded) {
-                    text = block_scalar::without_added_break(text, self.text, end_of(&span));
-                }
-                if style == ScalarStyle::Folded
+                let restored = apostrophes::restored(&value, range, self.text, self.masked);
+                let text = restored.as_deref().unwrap_or(&value);
+                if style.is_folded()
                     && let Some(text) = block_scalar::refolded(text)
                 {
                     self.parsed.folded.0.insert(self.at(&span), text);
@@ -217,12 +221,12 @@ impl Reader<'_> {
                     at: self.at(&span),
                     value: scalar_value(text, style, tag.as_deref()),
                 };
-                self.keep_anchored(anchor, &node);
-                let is_quoted = style != ScalarStyle::Plain || tag.is_some();
+                self.keep_anchored(anchor_id, &node);
+                let is_quoted = !style.is_plain() || tag.is_some();
                 self.place(node, Some(text), is_quoted);
             }
-            Event::Alias(anchor) => self.alias(anchor, &span),
-            Event::UnresolvedAlias(name) => {
+            Event::Alias { anchor_id, .. } => self.alias(anchor_id, &span),
+            Event::UnresolvedAlias { name, .. } => {
                 let at = self.at(&span);
                 self.report(Finding::new(
                     &FLX023,
@@ -232,18 +236,18 @@ impl Reader<'_> {
                 let value = Value::Null;
                 self.place(Node { at, value }, None, false);
             }
-            Event::SequenceStart(_, anchor, _) => {
-                self.open(anchor, &span, OpenContent::Sequence(Vec::new()));
+            Event::SequenceStart { anchor_id, .. } => {
+                self.open(anchor_id, &span, OpenContent::Sequence(Vec::new()));
             }
-            Event::MappingStart(_, anchor, _) => {
+            Event::MappingStart { anchor_id, .. } => {
                 let content = OpenContent::Mapping {
                     fields: Fields::default(),
                     key: None,
                     merged: Vec::new(),
                 };
-                self.open(anchor, &span, content);
+                self.open(anchor_id, &span, content);
             }
-            Event::SequenceEnd | Event::MappingEnd => self.close(&span),
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => self.close(&span),
             _ => {}
         }
     }
@@ -452,8 +456,30 @@ impl Reader<'_> {
         }
     }
 
-    fn syntax_error(&mut self, error: &ScanError) {
+    /// The offset of the quote that opens a scalar after `parsed_bytes`, if the error follows its end in a later line.
+    fn unclosed_quote(&self, error: &ScanError, parsed_bytes: usize) -> Option<usize> {
+        let quote = match error.kind() {
+            ErrorKind::InvalidTrailingSingleQuotedScalar => '\'',
+            ErrorKind::InvalidTrailingDoubleQuotedScalar => '"',
+            _ => return None,
+        };
+        let rest = self
+            .masked
+            .get(parsed_bytes..error.marker().byte_offset()?)?;
+        let start = rest.find(quote)?;
+        rest[start..].contains('\n').then_some(parsed_bytes + start)
+    }
+
+    fn syntax_error(&mut self, error: &ScanError, parsed_bytes: usize) {
         let marker = error.marker();
+        if let Some(quote) = self.unclosed_quote(error, parsed_bytes) {
+            let at = Location::new(self.file, quote, quote);
+            let message = format!(
+                "this is not YAML: unclosed quote; the next one is in line {}",
+                marker.line()
+            );
+            return self.report(Finding::new(&FLX023, at, message));
+        }
         let offset = marker
             .byte_offset()
             .unwrap_or_else(|| offset_of(self.text, marker.line(), marker.col()));
@@ -505,7 +531,7 @@ fn scalar_value(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Value {
         Some("str") => Value::Text(text.into()),
         Some("binary") => Value::Text(scalar::decoded(text).into()),
         Some("int" | "float" | "bool" | "null") => scalar::resolve(text),
-        _ if style == ScalarStyle::Plain => scalar::resolve(text),
+        _ if style.is_plain() => scalar::resolve(text),
         _ => Value::Text(text.into()),
     }
 }

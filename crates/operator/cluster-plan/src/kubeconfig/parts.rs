@@ -96,7 +96,9 @@ impl Parts {
 }
 
 pub(super) fn parse(text: &str) -> Result<kube::config::Kubeconfig, DocumentError> {
-    serde_saphyr::from_str(text).map_err(|error| DocumentError::Syntax(syntax(&error)))
+    let options = serde_saphyr::options! { coerce_quoted_scalars: true };
+    serde_saphyr::from_str_with_options(text, options)
+        .map_err(|error| DocumentError::Syntax(syntax(&error)))
 }
 
 fn context(document: &kube::config::Kubeconfig) -> Result<&Context, DocumentError> {

@@ -96,7 +96,7 @@ pub async fn server_name(
 }
 
 fn connector(verifier: Arc<NameRecorder>) -> TlsConnector {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(nico_tls::provider());
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("ring supports the default protocol versions")
@@ -137,7 +137,7 @@ impl NameRecorder {
                 .add(certificate.map_err(|_| invalid())?)
                 .map_err(|_| invalid())?;
         }
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(nico_tls::provider());
         Ok(Self {
             verifier: WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider)
                 .build()

@@ -22,7 +22,7 @@ const VERSION: &str =
 /// Answers `GET /healthz`, `GET /readyz` and `GET /version` until the test ends, and returns the port.
 fn serve(tls: &Certificates, status: u16, body: &'static str) -> u16 {
     let certificate = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(nico_tls::provider());
     let mut roots = RootCertStore::empty();
     roots.add(certificate(&tls.ca)).unwrap();
     let clients = WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone());

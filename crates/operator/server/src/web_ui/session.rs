@@ -90,8 +90,8 @@ impl Session {
 
     /// Returns a client whose changes are logged under this session's name.
     pub(super) fn client(&self, ui: &WebUi) -> Client {
-        let user =
-            HeaderValue::from_str(&self.user).unwrap_or(HeaderValue::from_static("web session"));
+        let user = HeaderValue::from_bytes(self.user.as_bytes())
+            .unwrap_or(HeaderValue::from_static("web session"));
         let client = ui.client.clone();
         let service = tower::service_fn(move |mut request: Request<kube::client::Body>| {
             request.headers_mut().insert(ON_BEHALF_OF, user.clone());

@@ -3,7 +3,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rcgen::{CertificateParams, DnType, KeyPair, SignatureAlgorithm};
-use rustls::crypto::ring::default_provider;
 use rustls::pki_types::UnixTime;
 use rustls::server::WebPkiClientVerifier;
 use x509_parser::parse_x509_certificate;
@@ -187,7 +186,7 @@ fn the_talosconfig_of_talosctl_is_read_and_its_secrets_issue_a_certificate_like_
         let part = |field| pem(&secrets["certs"][name], field).unwrap();
         let issued = Credentials::issue(&part("crt"), &part("key"), HOUR).unwrap();
         assert!(issued.expires() <= jiff::Timestamp::now() + HOUR);
-        let (roots, provider) = (Arc::clone(&issued.roots), Arc::new(default_provider()));
+        let (roots, provider) = (Arc::clone(&issued.roots), Arc::new(nico_tls::provider()));
         let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider);
         let (verifier, ours) = (verifier.build().unwrap(), &issued.identity.cert[0]);
         (verifier.verify_client_cert(ours, &[], UnixTime::now())).unwrap();

@@ -93,10 +93,7 @@ fn of_two_at_once_one_makes_secrets_that_talosctl_accepts() {
         .as_str()
         .unwrap();
     let key = String::from_utf8(BASE64_STANDARD.decode(key).unwrap()).unwrap();
-    assert_eq!(
-        rsa::RsaPrivateKey::from_pkcs1_pem(&key).unwrap().size(),
-        256
-    );
+    assert_eq!(rsa::PrivateKey::from_pkcs1_pem(&key).unwrap().size(), 256);
     folder.validate(&folder.configuration("1.12.6"));
     if installed("talosctl") {
         folder.write("plain.yaml", bundle.to_string());

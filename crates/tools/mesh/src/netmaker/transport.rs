@@ -95,11 +95,10 @@ impl Transport {
         settings: &ClientSettings,
         metrics: Metrics,
     ) -> Result<Self, CertificateError> {
-        let tls =
-            ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into())
-                .with_safe_default_protocol_versions()?
-                .with_root_certificates(roots(settings.authorities.as_deref())?)
-                .with_no_client_auth();
+        let tls = ClientConfig::builder_with_provider(nico_tls::provider().into())
+            .with_safe_default_protocol_versions()?
+            .with_root_certificates(roots(settings.authorities.as_deref())?)
+            .with_no_client_auth();
         let proxy = settings.proxy.clone();
         let proxy_authorization = proxy
             .as_ref()

@@ -107,7 +107,7 @@ impl Apid {
         if let Some((_, tls)) = made.get(&machine).filter(|(known, _)| *known == api) {
             return Ok(tls.clone());
         }
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(nico_tls::provider());
         let builder = ServerConfig::builder_with_provider(provider.clone())
             .with_protocol_versions(&[&rustls::version::TLS13])?;
         let (builder, identity) = match &api.trust {

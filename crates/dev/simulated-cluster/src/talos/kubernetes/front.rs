@@ -44,11 +44,10 @@ impl Front {
         };
         let (certificate, key) = identity.for_tls()?;
         let authority = text(&kubeconfig["clusters"][0]["cluster"]["certificate-authority-data"]);
-        let tls =
-            ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into())
-                .with_safe_default_protocol_versions()?
-                .with_root_certificates(roots(authority)?)
-                .with_client_auth_cert(vec![certificate], key)?;
+        let tls = ClientConfig::builder_with_provider(nico_tls::provider().into())
+            .with_safe_default_protocol_versions()?
+            .with_root_certificates(roots(authority)?)
+            .with_client_auth_cert(vec![certificate], key)?;
         Ok(Self {
             address,
             connector: Arc::new(tls).into(),
@@ -66,7 +65,7 @@ impl Front {
         let mut names = configuration.kubernetes_names();
         names.push(node.to_string());
         let (certificate, key) = certificates::server(Some(&authority), &names)?.for_tls()?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(nico_tls::provider());
         let roots = roots(&authority.certificate)?.into();
         let clients =
             WebPkiClientVerifier::builder_with_provider(roots, provider.clone()).build()?;

@@ -56,8 +56,8 @@ fn aliases(text: &str, options: Options) -> Vec<usize> {
     let mut found = Vec::new();
     loop {
         match parser.next_event() {
-            None | Some(Ok((Event::StreamEnd, _))) => return found,
-            Some(Ok((Event::UnresolvedAlias(name), span))) => {
+            None | Some(Ok((Event::StreamEnd { .. }, _))) => return found,
+            Some(Ok((Event::UnresolvedAlias { name, .. }, span))) => {
                 let at = start_of(&span);
                 let alias = text.get(at..).and_then(|rest| rest.strip_prefix('*'));
                 if name.ends_with(':') && alias.is_some_and(begins_with_key) {

@@ -51,7 +51,7 @@ fn with_unknown_escape(text: &str, options: Options) -> Vec<usize> {
     let mut starts = Vec::new();
     loop {
         match parser.next_event() {
-            None | Some(Ok((Event::StreamEnd, _))) => return starts,
+            None | Some(Ok((Event::StreamEnd { .. }, _))) => return starts,
             Some(Ok(_)) => {}
             Some(Err(error)) => {
                 if matches!(error.kind(), ErrorKind::UnknownQuotedScalarEscape) {

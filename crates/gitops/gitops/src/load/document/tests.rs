@@ -220,3 +220,37 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn the_lines_of_a_quoted_scalar_need_no_indentation() {
+    for (text, expected) in [
+        ("a:\n  b: '{\n    c\n  }'\n  d: e\n", Some("{ c }")),
+        ("a:\r\n  b: 'c\r\nd'\r\n", Some("c d")),
+        ("a:\n  b: \"c\\'\n\n  d\"\n", Some("c'\nd")),
+        ("a:\n  b: 'c\n  d: 'e'\n", None),
+    ] {
+        let parsed = parse(FileId::default(), text);
+        let value = parsed
+            .documents
+            .first()
+            .and_then(|it| it.path(&["a", "b"])?.text());
+        assert_eq!(
+            (value, parsed.findings.is_empty()),
+            (expected, expected.is_some()),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn a_forgotten_quote_is_reported_where_its_scalar_begins() {
+    for text in [
+        "a: 'b'\nc: 'd\ne: f\ng: 'h'\n",
+        "a: \"b\"\nc: \"d\ne: f\ng: \"h\"\n",
+    ] {
+        assert_eq!(
+            read(text).findings(),
+            ["FLX023 2:4 this is not YAML: unclosed quote; the next one is in line 4"]
+        );
+    }
+}

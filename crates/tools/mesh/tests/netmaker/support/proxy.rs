@@ -93,7 +93,7 @@ async fn head(stream: &mut TcpStream) -> Option<String> {
 pub(crate) async fn tls(name: &str, server: SocketAddr) -> (SocketAddr, String) {
     let CertifiedKey { cert, signing_key } =
         generate_simple_self_signed([name.to_owned()]).expect("a certificate");
-    let provider = rustls::crypto::ring::default_provider().into();
+    let provider = nico_tls::provider().into();
     let config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("versions")
