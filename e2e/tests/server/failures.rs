@@ -145,7 +145,7 @@ async fn a_commit_without_changes(laptop: &Laptop) -> Result<()> {
         "cd clusters && echo >>README.md && git add . && git commit -qm Docs && git push -q",
     )?;
     rolled_out(laptop).await?;
-    watch.says("changes no system").await?;
+    watch.says("is deployed, with the systems of").await?;
     let log = watch.log();
     let mut states = log.lines().filter(|it| it.contains("default/home: "));
     ensure!(
