@@ -8,6 +8,10 @@ use tokio::time::{Instant, sleep, timeout_at};
 /// Between two looks, at least.
 const PERIOD: Duration = Duration::from_millis(20);
 
+/// Between two looks, at most. On a busy machine a look can take seconds, and what happens during the last pause
+/// before a deadline is never seen.
+const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+
 /// Looks until `look` succeeds. What takes long to ask is asked less often, so that the question does not hold
 /// up what it waits for.
 ///
@@ -17,7 +21,11 @@ pub async fn within<T, S>(
     deadline: Duration,
     look: impl AsyncFnMut() -> Result<T, S>,
 ) -> Result<T, Option<S>> {
-    poll(deadline, |took| (took * 10).max(PERIOD), look).await
+    poll(deadline, pause_after, look).await
+}
+
+fn pause_after(took: Duration) -> Duration {
+    (took * 10).clamp(PERIOD, LONGEST_PAUSE)
 }
 
 /// As [`within`]; `pause` makes the time until the next look of the time that the last one took.
@@ -63,6 +71,14 @@ pub async fn eventually<T, S: Debug>(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_slow_look_is_repeated_less_often_but_within_seconds() {
+        for (took, pause) in [(0, 20), (50, 500), (4000, 2000)] {
+            let [took, pause] = [took, pause].map(Duration::from_millis);
+            assert_eq!(pause_after(took), pause, "{took:?}");
+        }
+    }
 
     #[tokio::test]
     async fn the_first_success_ends_the_wait() {
