@@ -1,10 +1,14 @@
 //! Tests clusters that compete for the same machines.
 
+use kube::ResourceExt;
+use kube::api::ListParams;
+use nico_api::KubernetesCluster;
 use nico_api::kubernetes_cluster::conditions as kind;
+use nico_clusters::plan::Intervals;
 use serde_json::json;
 
 use crate::creation::{FIVE, home};
-use crate::lab::{Lab, eventually};
+use crate::lab::{Lab, TIMEOUT, eventually};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_of_two_competing_clusters_claims_the_machines_and_the_other_reports_it() {
@@ -50,23 +54,25 @@ async fn one_of_two_competing_clusters_claims_the_machines_and_the_other_reports
 #[tokio::test(flavor = "multi_thread")]
 async fn twenty_competing_clusters_share_no_machine_and_as_many_as_possible_start() {
     let machines: Vec<String> = (0..12).map(|number| format!("m-{number:02}")).collect();
-    let lab = Lab::start(&machines.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    let mut lab = Lab::start(&machines.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    // At the lab's short intervals, the sixteen clusters that wait would keep the operator busy.
+    lab.intervals = Intervals::default();
     let spec =
         json!({"controlPlane": {"machineSelector": {"matchLabels": {"role": "m"}}, "count": 3}});
     for number in 0..20 {
         lab.create(&format!("c-{number:02}"), spec.clone()).await;
     }
     let _operator = lab.operator().await;
-    eventually("four clusters are Ready", async || {
-        let mut ready = 0;
-        for number in 0..20 {
-            let status = lab.status(&format!("c-{number:02}")).await;
-            ready += usize::from(nico_api::condition::is_true(
-                &status.conditions,
-                kind::READY,
-            ));
-        }
-        (ready == 4).then_some(())
+    let clusters = lab.api::<KubernetesCluster>();
+    let is_ready = |cluster: &&KubernetesCluster| {
+        let mut status = cluster.status.iter();
+        status.any(|it| nico_api::condition::is_true(&it.conditions, kind::READY))
+    };
+    // The timeout is meant for one cluster, and the four share one operator.
+    nico_testbed::eventually(4 * TIMEOUT, "four clusters are Ready", async || {
+        let all = clusters.list(&ListParams::default()).await.unwrap();
+        let ready = Vec::from_iter(all.iter().filter(is_ready).map(ResourceExt::name_any));
+        if ready.len() == 4 { Ok(()) } else { Err(ready) }
     })
     .await;
     let mut holders: Vec<String> = lab
