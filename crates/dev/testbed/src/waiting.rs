@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout_at};
 
-/// Between two looks, at least.
-const PERIOD: Duration = Duration::from_millis(20);
+/// The shortest pause between two checks.
+const MIN_PAUSE: Duration = Duration::from_millis(20);
 
-/// Between two looks, at most. On a busy machine a look can take seconds, and what happens during the last pause
-/// before a deadline is never seen.
-const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+/// The longest pause between two checks. A wait misses a condition that comes true during the last pause before its
+/// deadline, so the pause must stay short even if a check takes seconds on a busy machine.
+const MAX_PAUSE: Duration = Duration::from_secs(2);
 
 /// Looks until `look` succeeds. What takes long to ask is asked less often, so that the question does not hold
 /// up what it waits for.
@@ -25,7 +25,7 @@ pub async fn within<T, S>(
 }
 
 fn pause_after(took: Duration) -> Duration {
-    (took * 10).clamp(PERIOD, LONGEST_PAUSE)
+    (took * 10).clamp(MIN_PAUSE, MAX_PAUSE)
 }
 
 /// As [`within`]; `pause` makes the time until the next look of the time that the last one took.
@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_slow_look_is_repeated_less_often_but_within_seconds() {
+    fn a_slow_check_is_repeated_less_often_but_within_seconds() {
         for (took, pause) in [(0, 20), (50, 500), (4000, 2000)] {
             let [took, pause] = [took, pause].map(Duration::from_millis);
             assert_eq!(pause_after(took), pause, "{took:?}");

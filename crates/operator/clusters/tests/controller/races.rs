@@ -55,7 +55,7 @@ async fn one_of_two_competing_clusters_claims_the_machines_and_the_other_reports
 async fn twenty_competing_clusters_share_no_machine_and_as_many_as_possible_start() {
     let machines: Vec<String> = (0..12).map(|number| format!("m-{number:02}")).collect();
     let mut lab = Lab::start(&machines.iter().map(String::as_str).collect::<Vec<_>>()).await;
-    // At the lab's short intervals, the sixteen clusters that wait would keep the operator busy.
+    // At the lab's short requeue intervals, the sixteen clusters that wait would keep the operator busy.
     lab.intervals = Intervals::default();
     let spec =
         json!({"controlPlane": {"machineSelector": {"matchLabels": {"role": "m"}}, "count": 3}});
@@ -68,7 +68,7 @@ async fn twenty_competing_clusters_share_no_machine_and_as_many_as_possible_star
         let mut status = cluster.status.iter();
         status.any(|it| nico_api::condition::is_true(&it.conditions, kind::READY))
     };
-    // The timeout is meant for one cluster, and the four share one operator.
+    // `TIMEOUT` is sized for one cluster, but here one operator creates four.
     nico_testbed::eventually(4 * TIMEOUT, "four clusters are Ready", async || {
         let all = clusters.list(&ListParams::default()).await.unwrap();
         let ready = Vec::from_iter(all.iter().filter(is_ready).map(ResourceExt::name_any));
