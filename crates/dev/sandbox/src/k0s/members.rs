@@ -106,7 +106,9 @@ impl Controller<'_> {
             log::info("Will leave etcd cluster before shutting down");
             return match self.etcd.remove(self.own(&members)?).await {
                 // A removed member often stops before it answers.
-                Err(refusal) if self.etcd.status().await.is_ok() => Err(refusal.into()),
+                Err(refusal) if !refusal.is_stopping() && self.etcd.status().await.is_ok() => {
+                    Err(refusal.into())
+                }
                 _ => Ok(true),
             };
         }

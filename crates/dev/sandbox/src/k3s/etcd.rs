@@ -233,6 +233,13 @@ impl Etcd {
 #[error("{0}")]
 pub(crate) struct Refused(String);
 
+impl Refused {
+    /// Whether the member is shutting down. It still reports its status for a moment.
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.0.contains("etcdserver: server stopped")
+    }
+}
+
 /// A member that is asked.
 #[derive(Clone)]
 pub(crate) struct Gateway {
