@@ -23,8 +23,10 @@ const AFTERMATH: u64 = 45;
 const MEMBER_START: u64 = 120;
 /// The seconds for which the cluster has to stay Ready.
 const SETTLED: u64 = 20;
-/// The seconds without any progress after which the owner asks for advice. No timeout of the cluster is longer.
+/// The seconds without any progress after which the owner asks for advice. No timeout in the cluster's spec is longer.
 const STALLED: u64 = 200;
+/// The same during a start, whose timeout of ten minutes cannot be shortened.
+const STALLED_START: u64 = 620;
 /// The seconds for which the other events wait until the rollout of a late failure has finished.
 const LATE_ROLLOUT: u64 = 480;
 const SERVER: &str = "exec nico server";
@@ -295,7 +297,10 @@ impl Home {
     }
 
     pub fn has_stalled(&self) -> bool {
-        self.is_calm_for(STALLED)
+        self.is_calm_for(match self.status.is_starting() {
+            true => STALLED_START,
+            false => STALLED,
+        })
     }
 
     fn is_calm_for(&self, seconds: u64) -> bool {

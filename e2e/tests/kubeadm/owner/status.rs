@@ -2,6 +2,7 @@
 
 use nico_api::condition::{find, is_true};
 use nico_api::kubernetes_cluster::KubernetesClusterStatus;
+use nico_api::reason::ClusterReason;
 
 use super::timeline::{Tail, Timeline};
 
@@ -59,6 +60,11 @@ impl Status {
 
     pub fn is_ready(&self) -> bool {
         is_true(&self.current.conditions, "Ready")
+    }
+
+    pub fn is_starting(&self) -> bool {
+        let ready = find(&self.current.conditions, "Ready");
+        ready.is_some_and(|it| it.reason == ClusterReason::Starting.as_str())
     }
 
     pub fn has_deployed(&self, commit: &str) -> bool {
