@@ -18,7 +18,8 @@ async fn a_server_ends_when_the_one_that_it_is_to_join_does_not_let_it_in() -> R
         return Ok(());
     }
     let lab = Lab::start(&["cp-01", "cp-02", "cp-03"])?;
-    lab.run("cp-02", "cp-01", TOKEN)?;
+    // systemd keeps restarting cp-02, so with the right token it would join as soon as cp-01 is ready.
+    lab.run("cp-02", "cp-01", "another")?;
     lab.ends("cp-02", 1, "failed to get CA certs: Get").await?;
     lab.says("cp-02", "connection refused").await?;
     lab.run("cp-01", "cp-01", BOOTSTRAP_TOKEN)?;
@@ -27,7 +28,6 @@ async fn a_server_ends_when_the_one_that_it_is_to_join_does_not_let_it_in() -> R
 
     lab.run("cp-01", "cp-01", TOKEN)?;
     lab.ready("cp-01").await?;
-    lab.run("cp-02", "cp-01", "another")?;
     lab.ends("cp-02", 1, "/v1-k3s/server-bootstrap: 401 Unauthorized")
         .await?;
     let long = lab.on("cp-01", "cat /var/lib/rancher/k3s/server/token")?;
