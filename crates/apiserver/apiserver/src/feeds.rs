@@ -285,11 +285,12 @@ mod tests {
         let feed = feed();
         let single = feed.piece(1, &changes(&[2], 1, 2)).unwrap();
         assert!(single.is_some() && feed.pause().is_none());
+        let before = Instant::now();
         let several = feed.piece(2, &changes(&[3, 4], 1, 4)).unwrap();
-        // On a busy machine, the pause would end before the next statement.
+        // Extend the pause, because on a busy machine it can end before the next statement.
         let end = Instant::now() + Duration::from_hours(1);
         let pause = feed.recent.lock().unwrap().pause.replace(end);
-        assert!(several.is_some() && pause.is_some());
+        assert!(several.is_some() && pause >= Some(before + PIECE_INTERVAL));
         assert_eq!(feed.pause(), Some(end));
         assert!(feed.piece(4, &changes(&[5], 1, 5)).unwrap().is_none());
         // Who has not seen what was made gets it all the same.
