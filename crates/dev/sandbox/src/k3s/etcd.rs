@@ -175,6 +175,8 @@ impl Etcd {
             ))
             .arg(format!("--listen-client-urls={}", client_urls.join(",")))
             .arg(format!("--advertise-client-urls={advertised}"))
+            // Fewer heartbeats than by default. k3s sends one in 500 ms, but then an election takes five seconds.
+            .args(["--heartbeat-interval=250", "--election-timeout=1250"])
             .args(["--logger=zap", "--log-level=warn", "--log-outputs=stderr"]);
         for (prefix, identity) in [("", layout.server), ("peer-", layout.peer)] {
             let paths = identity.paths(tls);

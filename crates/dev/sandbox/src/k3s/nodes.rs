@@ -23,7 +23,7 @@ use super::membership::{Member, Standing};
 use super::{log, program};
 
 /// How often the leader looks; k3s does every 15 s.
-const PERIOD: Duration = Duration::from_secs(1);
+const PERIOD: Duration = Duration::from_secs(2);
 
 /// Holds a Node until its member of etcd is gone.
 const FINALIZER: &str = "wrangler.cattle.io/managed-etcd-controller";
@@ -174,13 +174,13 @@ async fn look(
     etcd: &Gateway,
     owned: &mut HashSet<String>,
 ) -> Result<(), ManageError> {
-    let members = etcd.members().await?;
-    for learner in members.iter().filter(|member| member.is_learner) {
+    let mut members = etcd.members().await?;
+    for learner in members.iter_mut().filter(|member| member.is_learner) {
         if etcd.promote(learner).await.is_ok() {
             log::info(format!("Promoted learner {}", learner.name));
+            learner.is_learner = false;
         }
     }
-    let members = etcd.members().await?;
     let nodes = Api::<Node>::all(client.clone());
     let list = nodes.list(&ListParams::default()).await?;
     let handled = list.iter().map(async |node| {
