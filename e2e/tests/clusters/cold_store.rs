@@ -48,7 +48,7 @@ async fn a_new_pod_activates_and_rolls_back_without_a_build() -> Result<()> {
     Cluster::run(Kind::SingleK3s, &["w-01", "w-02"], async |cluster| {
         let builds = cluster.lab.stack.sandbox().directory().join("builds");
         let (good, bad) = ("--kubelet-arg=max-pods=80", "--server=https://127.0.0.1:1");
-        let rollout = json!({"minHealthyTime": "4s", "nodeReadyTimeout": "20s"});
+        let rollout = json!({"minHealthyTime": "4s"});
         cluster.patch(json!({"rollout": rollout})).await?;
         let commit = push(cluster, &builds, good).await?;
         eventually("the first worker is being updated", async || {
@@ -66,6 +66,9 @@ async fn a_new_pod_activates_and_rolls_back_without_a_build() -> Result<()> {
         commit_runs(&cluster.lab.clusters(), "home", &commit).await?;
         cluster.on("w-02", &has_flag)?;
 
+        // Any earlier, the restart of the operator could use up this time.
+        let rollout = json!({"nodeReadyTimeout": "20s"});
+        cluster.patch(json!({"rollout": rollout})).await?;
         push(cluster, &builds, bad).await?;
         cluster
             .wait_for("the rollback", async |it| {
