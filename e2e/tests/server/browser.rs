@@ -239,8 +239,8 @@ impl Drop for Browser {
 }
 
 fn inside(network: &str, program: &str) -> Command {
-    let mut command = Command::new("ip");
-    command.args(["netns", "exec", network, program]);
+    let mut command = Command::new("nsenter");
+    command.args([&format!("--net=/run/netns/{network}"), program]);
     command
 }
 

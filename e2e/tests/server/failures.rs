@@ -8,7 +8,7 @@ use nico_e2e::{eventually, say, skipped_without};
 use nico_sandbox::tutorial::{HOSTS, PROGRAMS, REPOSITORY};
 
 use crate::server::browser::{self, Browser};
-use crate::server::first_cluster::{KUBECTL, add_machines, poll_every_second, rolled_out, shell};
+use crate::server::first_cluster::{KUBECTL, add_machines, rolled_out, shell, shorten_git_poll};
 use crate::server::laptop::Laptop;
 use crate::server::web_ui_rollout::{CLUSTER, push};
 
@@ -53,7 +53,7 @@ async fn create_cluster(laptop: &Laptop) -> Result<()> {
     laptop.nico(&format!(
         "init clusters --repository {REPOSITORY} --deploy-key --virtual-ip 10.0.0.10"
     ))?;
-    poll_every_second(laptop)?;
+    shorten_git_poll(laptop)?;
     shell(
         laptop,
         "cd clusters && echo '    minHealthyTime: 8s' >>manifests/cluster.yaml

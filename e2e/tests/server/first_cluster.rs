@@ -40,9 +40,9 @@ pub(crate) fn add_machines(laptop: &Laptop) -> Result<()> {
     Ok(())
 }
 
-/// Lets the Git sync notice a push without the usual wait of up to a minute.
-pub(crate) fn poll_every_second(laptop: &Laptop) -> Result<()> {
-    let patch = json!({"spec": {"interval": "1s"}});
+/// Lets the Git sync notice a push without the usual wait of up to a minute. Each poll costs a login at the Git server.
+pub(crate) fn shorten_git_poll(laptop: &Laptop) -> Result<()> {
+    let patch = json!({"spec": {"interval": "5s"}});
     shell(
         laptop,
         &format!("{KUBECTL} patch gitsync main --type=merge -p '{patch}'"),

@@ -15,7 +15,7 @@ use nico_sandbox::tutorial::{HOSTS, PROGRAMS};
 use nico_testbed::manual::{self, Code};
 
 use crate::server::browser::{self, Browser, ENTER};
-use crate::server::first_cluster::{poll_every_second, rolled_out, shell};
+use crate::server::first_cluster::{rolled_out, shell, shorten_git_poll};
 use crate::server::laptop::Laptop;
 use crate::server::patching;
 use crate::server::virtual_ip::PROMPT;
@@ -221,7 +221,7 @@ async fn six_commands_create_a_cluster_and_pushes_change_and_extend_it() -> Resu
         "{findings}"
     );
 
-    poll_every_second(&laptop)?;
+    shorten_git_poll(&laptop)?;
     change_settings(&laptop, &clusters).await?;
     add_machines(&laptop).await?;
     ensure!(nodes.run(&laptop)?.matches(" Ready").count() == 7);

@@ -10,7 +10,7 @@ use nico_sandbox::tutorial::REPOSITORY;
 use serde_json::json;
 
 use crate::server::browser::{self, Browser, ENTER};
-use crate::server::first_cluster::{poll_every_second, rolled_out, shell};
+use crate::server::first_cluster::{rolled_out, shell, shorten_git_poll};
 use crate::server::laptop::Laptop;
 
 pub(crate) const CLUSTER: &str = "clusters/default/home";
@@ -114,7 +114,7 @@ async fn first_run(laptop: &Laptop, browser: &Browser) -> Result<()> {
     browser.click("[value=accept-all]").await?;
     browser.shows("adopted in place").await?;
     create_repository(laptop, browser).await?;
-    poll_every_second(laptop)?;
+    shorten_git_poll(laptop)?;
     shell(
         laptop,
         "cd clusters && echo '    minHealthyTime: 0s' >>manifests/cluster.yaml

@@ -16,6 +16,9 @@ fn run(script: &str, arguments: &[&str]) {
         ))
         .arg(directory.path())
         .args(arguments)
+        // Each of many thousand short commands would load a locale, and search Cargo's directories for its libraries.
+        .env("LC_ALL", "C")
+        .env_remove("LD_LIBRARY_PATH")
         .output()
         .unwrap();
     assert!(
