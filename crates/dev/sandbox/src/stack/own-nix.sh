@@ -20,8 +20,7 @@ for path in /* /.[!.]*; do
   elif [ -L "$path" ]; then
     cp -P "$path" "$root$path"
   elif [ -d "$path" ]; then
-    mkdir "$root$path"
-    mount --rbind "$path" "$root$path"
+    mount --rbind -o X-mount.mkdir "$path" "$root$path"
   elif [ -e "$path" ]; then
     : >"$root$path"
     mount --bind "$path" "$root$path"
