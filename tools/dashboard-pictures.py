@@ -35,7 +35,9 @@ def query(expression, start, end):
 def check_alerts(start, end):
     (group,) = json.load(urlopen(f"{URL}/api/v1/rules"))["data"]["groups"]
     for rule in group["rules"]:
-        if rule["health"] != "ok" or rule["state"] != "inactive":
+        # A healthy cluster has this alert too, once its version of Kubernetes nears its end of life.
+        is_at_rest = rule["state"] == "inactive" or rule["name"] == "NicoSupportEnding"
+        if rule["health"] != "ok" or not is_at_rest:
             sys.exit(f"not at rest: {rule}")
         for metric in re.findall(r"\bnic?o_\w+", rule["query"]):
             query(metric, start, end)
