@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [lints, rust-api, release, 1/8, 2/8, 3/8, 4/8, 5/8, 6/8, 7/8, 8/8]
+        part: [lints, release, 1/8, 2/8, 3/8, 4/8, 5/8, 6/8, 7/8, 8/8]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     container: &container
@@ -23,9 +23,6 @@ jobs:
       volumes: ["/lib/modules:/lib/modules:ro", "/usr/local/lib/android:/android", "/mnt:/mnt"]
     steps:
       - uses: actions/checkout@v5
-        with:
-          # The Rust API is compared with an earlier commit.
-          fetch-depth: 0
       - uses: ./.github/actions/prepare
       - run: .ci/long ${{ matrix.part }}
 

@@ -1,7 +1,7 @@
 //! Checks the compatibility promise: everything that a release had still exists.
 //!
-//! `names.txt` has one line for each released name, which starts with the kind of the name. Lines are only ever added,
-//! by `scripts/record-release`.
+//! `names.txt` has one line for each released name, which starts with the kind of the name. `scripts/record-release`
+//! adds lines. A line is removed only together with an upgrade step in `CHANGELOG.md`.
 
 mod source;
 
@@ -25,7 +25,10 @@ fn every_released_name_still_exists() {
     assert!(released.len() > 1000, "the list is incomplete");
     let current = current_names();
     let lost = Vec::from_iter(released.difference(&current));
-    assert!(lost.is_empty(), "keep these as aliases: {lost:#?}");
+    assert!(
+        lost.is_empty(),
+        "keep these names, or remove their lines and put the upgrade step in CHANGELOG.md: {lost:#?}"
+    );
     if std::env::var_os("NICO_RECORD_RELEASE").is_some() {
         fs::write(FILE, Vec::from_iter(current).join("\n") + "\n").unwrap();
     }

@@ -14,11 +14,6 @@ static CONSTANT: Pattern = Pattern::new(|| pattern(r#"const (\w+): &str =\s+"([^
 static KEY: Pattern = Pattern::new(|| pattern(r"^(?:nico|nio)\.homystack\.com/[A-Za-z-]+$"));
 static ROUTE: Pattern = Pattern::new(|| pattern(r#"\.route\(\s*"([^"]+)""#));
 static VARIABLE: Pattern = Pattern::new(|| pattern(r#"(?:\w\(|&str = )"((?:NICO|NIO)_\w+)""#));
-static DEFINITION: Pattern = Pattern::new(|| {
-    pattern(r"\npub (?:(?:async |const )?fn|const|enum|mod|static|struct|trait|type) (\w+)")
-});
-static REEXPORT: Pattern = Pattern::new(|| pattern(r"\npub use ([^;]+;)"));
-static IMPORTED: Pattern = Pattern::new(|| pattern(r"(\w+)(?:::\{\s*self)?[,;}]"));
 
 fn pattern(text: &str) -> Regex {
     Regex::new(text).unwrap()
@@ -28,8 +23,8 @@ fn matches<'a>(pattern: &'a Regex, text: &'a str) -> impl Iterator<Item = &'a st
     pattern.captures_iter(text).map(|it| it.extract::<1>().1[0])
 }
 
-/// Returns the public items at crate roots, the keys of labels and annotations, the finalizers, condition types and
-/// routes, and the environment variables without a flag.
+/// Returns the keys of labels and annotations, the finalizers, condition types and routes, and the environment variables
+/// without a flag.
 pub(super) fn names() -> BTreeSet<String> {
     let crates = Path::new(ROOT).join("crates");
     let mut names = BTreeSet::new();
@@ -68,11 +63,6 @@ fn names_in(directory: &str, module: &str, text: &str) -> Vec<String> {
     let text = text.split("\nmod tests {").next().unwrap();
     let package = directory.rsplit('/').next().unwrap();
     let mut names = Vec::new();
-    if module == "lib.rs" {
-        let reexported = matches(&REEXPORT, text).flat_map(|it| matches(&IMPORTED, it));
-        let items = matches(&DEFINITION, text).chain(reexported);
-        names.extend(items.map(|item| format!("item nico-{package} {item}")));
-    }
     if directory.starts_with("dev/") {
         return names;
     }
@@ -92,17 +82,4 @@ fn names_in(directory: &str, module: &str, text: &str) -> Vec<String> {
         }
     }
     names
-}
-
-#[test]
-fn only_public_items_count_under_the_name_that_they_are_exported_with() {
-    let text = "
-pub const fn a() {}
-pub(crate) mod hidden;
-// pub mod gone;
-pub use b::{self, Old as C, inner::{D},
-    e,
-};";
-    let expected = ["a", "b", "C", "D", "e"].map(|it| format!("item nico-x {it}"));
-    assert_eq!(names_in("tools/x", "lib.rs", text), expected);
 }

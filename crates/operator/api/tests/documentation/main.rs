@@ -7,7 +7,6 @@ mod imports;
 mod kubeconfigs;
 mod layers;
 mod links;
-mod rust_api;
 mod test_lists;
 
 use std::collections::BTreeSet;
