@@ -1,5 +1,5 @@
-# Debian has no package of it. Version and hash are those of nixpkgs.
+# Debian has no package of nixos-anywhere.
 builtins.fetchTarball {
-  url = "https://github.com/nix-community/nixos-anywhere/archive/1.13.0.tar.gz";
-  sha256 = "sha256-61zO8zsFE8C104hCTv04z6a4H8U03OEMrRAXtGsszkE=";
+  url = "https://github.com/nix-community/nixos-anywhere/archive/1.14.0.tar.gz";
+  sha256 = "sha256-OFtS8OfR9dIQGsXi9+aIKz7QOECQYTSKyGxFBQUuw20=";
 }

@@ -1,7 +1,8 @@
 //! Performs a full installation with `nixos-anywhere`.
 //!
-//! `nixos-anywhere` is given store paths, so it neither evaluates nor builds anything. If only the host can build the
-//! system, it is given a flake that names the evaluated derivations, and builds them on the host's new disk.
+//! `nixos-anywhere` is given store paths, so it neither evaluates nor builds the system. If only the host can build it,
+//! a small flake names the evaluated derivations instead. That flake always has the system's binary caches, because
+//! `nixos-anywhere` configures them in the installer only if it is given a flake.
 //!
 //! `nixos-anywhere` disables host key checking with options that cannot be overridden. NICO
 //! therefore puts a wrapper script named `ssh` first in the `PATH` of `nixos-anywhere`. The wrapper
@@ -154,16 +155,10 @@ impl Nix {
                 payload.disko_script.as_str(),
                 payload.system.as_str(),
             ]);
-            // Otherwise the installer starts a test build to find out whether it could build the system.
-            command.args(["--build-on", "local"]);
-        } else {
-            command.args([
-                "--flake",
-                &flake_of_derivations(payload, host).await?,
-                "--build-on",
-                "remote",
-            ]);
         }
+        // With any other value, `nixos-anywhere` would build the flake here although it has the store paths.
+        command.args(["--build-on", "remote"]);
+        command.args(["--flake", &installer_flake(payload, host).await?]);
         command.args(["--target-host", &format!("{}@{ALIAS}", target.user)]);
         if target.port != DEFAULT_PORT {
             command.args(["--ssh-port", &target.port.to_string()]);
@@ -179,8 +174,6 @@ impl Nix {
         command.arg("--extra-files").arg(extra_files(host).await?);
         if !self.settings.substitute_on_destination {
             command.arg("--no-substitute-on-destination");
-        } else if let Some(program) = payload.layout.remote_program().filter(|_| payload.is_built) {
-            command.args(["--ssh-store-setting", "remote-program", &program]);
         }
         let started = Instant::now();
         let mut login_failures = 0;
@@ -219,29 +212,23 @@ fn login_failures_after(line: &str, before: usize) -> usize {
     }
 }
 
-/// Writes a flake whose only system consists of the derivations, and returns its reference. The user's flake would be
-/// evaluated again, without the memory limit and the credentials for its inputs.
-async fn flake_of_derivations(payload: &Payload<'_>, host: &Host<'_>) -> Result<String, NixError> {
+/// Writes a flake whose only system has the binary caches and, unless it is built, the derivations. Returns its reference. The
+/// user's flake would be evaluated again, without the memory limit and the credentials for its inputs.
+async fn installer_flake(payload: &Payload<'_>, host: &Host<'_>) -> Result<String, NixError> {
     let directory = host.directory.join("installer_flake");
     let created = tokio::fs::create_dir_all(&directory).await;
     created.map_err(|source| NixError::Storage {
         path: directory.display().to_string(),
         source,
     })?;
+    let mut settings = format!("nix.settings = {};", payload.layout.nix_settings());
+    if !payload.is_built {
+        let [system, disko_script] = [payload.system, payload.disko_script].map(nix_derivation);
+        settings +=
+            &format!(" system.build = {{ toplevel = {system}; diskoScript = {disko_script}; }};");
+    }
     let flake = format!(
-        "{{
-  outputs = _: {{
-    nixosConfigurations.target.config = {{
-      system.build.toplevel = {};
-      system.build.diskoScript = {};
-      nix.settings = {};
-    }};
-  }};
-}}
-",
-        nix_derivation(payload.system),
-        nix_derivation(payload.disko_script),
-        payload.layout.nix_settings(),
+        "{{ outputs = _: {{ nixosConfigurations.target.config = {{ {settings} }}; }}; }}\n"
     );
     write(&directory.join("flake.nix"), &flake).await?;
     Ok(format!("path:{}#target", percent_encode(&directory)))

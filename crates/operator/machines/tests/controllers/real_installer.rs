@@ -53,11 +53,6 @@ while [ "$1" != --system ]; do shift; done
 nix-env --store /mnt --profile /mnt/nix/var/nix/profiles/system --set "$2"
 "#;
 
-const NIX_STORE: &str = r#"#!/bin/sh
-echo "$@" >>/var/log/uploads
-exec /usr/bin/nix-store "$@"
-"#;
-
 const REBOOT: &str = "#!/bin/sh\ntouch /var/reboot\n";
 
 /// Makes a host identify itself as the NixOS installer and use `authorized_keys` in root's home directory.
@@ -80,7 +75,6 @@ fn become_installer(disk: &Path) {
     std::fs::create_dir_all(&bin_directory).unwrap();
     for (name, script) in [
         ("nixos-install", NIXOS_INSTALL),
-        ("nix-store", NIX_STORE),
         ("reboot", REBOOT),
         // nixos-anywhere requires cpio, but uses it only for kexec.
         ("cpio", "#!/bin/sh\nexit 1\n"),
@@ -168,6 +162,13 @@ async fn install(lab: &mut Lab, change: impl FnOnce(&Path)) -> Machine {
     );
     let marker = lab.on_host("stat -c '%a %U' /var/lib/nio/installation");
     assert_eq!(marker, "644 root");
+    let settings = lab.on_host("cat /root/.config/nix/nix.conf");
+    for setting in [
+        "extra-substituters = file:///var/cache/binaries",
+        "public-keys = cache-1:+/AA",
+    ] {
+        assert!(settings.contains(setting), "{settings}");
+    }
     machine
 }
 
@@ -196,14 +197,6 @@ async fn the_real_nixos_anywhere_installs_a_machine_once() {
         "the host key was not kept"
     );
 
-    let upload = lab.on_host("grep root=/mnt /var/log/uploads");
-    for option in [
-        "extra-substituters file:///var/cache/binaries",
-        "public-keys cache-1:+/AA",
-    ] {
-        assert!(upload.contains(option), "{upload}");
-    }
-
     lab.cluster.repository.write("hosts/content", "two ");
     let second = lab.cluster.repository.commit();
     lab.cluster.wait_for_commit("web", &second).await;
@@ -226,11 +219,6 @@ async fn the_real_nixos_anywhere_builds_on_a_machine_of_another_architecture() {
         &lab.cluster.with_store_at_nix(Path::new("nixos-anywhere")),
     );
     install(&mut lab, |_| {}).await;
-    let settings = lab.on_host("cat /root/.config/nix/nix.conf");
-    assert!(
-        settings.contains("extra-substituters = file:///var/cache/binaries"),
-        "{settings}"
-    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

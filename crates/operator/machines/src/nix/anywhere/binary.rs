@@ -77,7 +77,7 @@ impl Nix {
             let Some(key) = key else {
                 return nico_process::command(program, home);
             };
-            let mut shell = nico_process::command("sh", home);
+            let mut shell = nico_process::command("/bin/sh", home);
             shell
                 .args(["-c", r#"exec "$@" 9<"$0""#, &key.path()])
                 .arg(program);

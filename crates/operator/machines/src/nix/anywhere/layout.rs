@@ -67,31 +67,10 @@ impl Layout {
         Self::deserialize(value).unwrap_or_default()
     }
 
-    /// Returns the `remote-program` store setting, URL-encoded, that lets the installer download
-    /// from the system's substituters. `nixos-anywhere` configures them only if it is given a flake.
+    /// Returns the binary caches as a Nix value for `nix.settings`.
     ///
-    /// The installer's shell interprets the setting, and it appears in process arguments. Values
-    /// with special characters, including URLs with credentials, are therefore left out. The
-    /// operator uploads whatever the installer cannot download.
-    pub(super) fn remote_program(&self) -> Option<String> {
-        let options = [
-            ("extra-substituters", &self.substituters),
-            ("extra-trusted-public-keys", &self.trusted_public_keys),
-        ];
-        let mut words = vec!["nix-store"];
-        for (name, values) in options {
-            for value in values.iter().filter(|it| is_plain(it)) {
-                words.extend(["--option", name, value]);
-            }
-        }
-        let encode = |it: char| match it {
-            ' ' | '+' | '=' | '?' => format!("%{:02X}", u32::from(it)),
-            _ => it.to_string(),
-        };
-        (words.len() > 1).then(|| words.join(" ").chars().map(encode).collect())
-    }
-
-    /// Returns the same binary caches as a Nix value for `nix.settings`.
+    /// The installer's shell interprets the values, and they enter the Nix store. Those with special characters, including URLs
+    /// with credentials, are therefore left out. The operator uploads whatever the installer cannot download.
     pub(super) fn nix_settings(&self) -> String {
         let list = |values: &[String]| {
             String::from_iter(
@@ -132,10 +111,8 @@ mod tests {
             "trustedPublicKeys": ["cache.example-1:a+b/c="],
         }));
         assert_eq!(
-            layout.remote_program().unwrap(),
-            "nix-store%20--option%20extra-substituters%20https://cache.example%3Fpriority%3D10\
-             %20--option%20extra-trusted-public-keys%20cache.example-1:a%2Bb/c%3D"
+            layout.nix_settings(),
+            r#"{ substituters = [ "https://cache.example?priority=10" ]; trusted-public-keys = [ "cache.example-1:a+b/c=" ]; }"#
         );
-        assert_eq!(Layout::read(&Value::Null).remote_program(), None);
     }
 }

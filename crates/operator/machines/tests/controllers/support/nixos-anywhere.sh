@@ -32,6 +32,7 @@ case $build_on in
   *) echo "aborted: Unknown mode : $build_on" >&2; exit 1 ;;
 esac
 if [ -n "$flake" ]; then
+  # The real one would build the flake here, whatever store paths it has.
   [ "$build_on" = remote ]
 elif [ ! -e "$disko" ] || [ ! -e "$system" ]; then
   echo "aborted: $disko and $system must be existing store-paths" >&2
@@ -47,7 +48,7 @@ remote() {
 
 upload() {
   NIX_SSHOPTS=$options nix --extra-experimental-features 'nix-command flakes' copy \
-    --to "ssh://$host?$settings" "$1"
+    --no-check-sigs --to "ssh-ng://$host?$settings" "$1"
 }
 
 build() {
@@ -72,7 +73,7 @@ echo "### Gathering machine facts ###"
 remote true
 [ -z "$key" ] || remote "umask 077; cat >$key_file" <"$key"
 point before-disk
-if [ -n "$flake" ]; then disko=$(build diskoScript); else upload "$disko"; fi
+if [ -z "$disko" ]; then disko=$(build diskoScript); else upload "$disko"; fi
 
 echo "### Formatting hard drive with disko ###"
 remote "$disko"
@@ -94,7 +95,7 @@ if [ -e "$here/impostor" ]; then
 fi
 
 echo "### Uploading the system closure ###"
-if [ -n "$flake" ]; then system=$(build toplevel); else upload "$system"; fi
+if [ -z "$system" ]; then system=$(build toplevel); else upload "$system"; fi
 tar -C "$extra" -cpf- . | remote 'tar -C / -xf- --no-same-owner'
 
 echo "### Installing NixOS ###"
