@@ -100,13 +100,18 @@ grub_trial() {
     }' "$3"
 }
 
-# usage: systemd_boot_trial INIT PARAMETERS FILE...
-# Prints the entry. Without a sort key, no pattern in loader.conf prefers it.
+# usage: systemd_boot_trial INIT PARAMETERS PARTITION FILE...
+# Prints the entry. Without a sort key, no pattern in loader.conf prefers it. The installer of an older NixOS keeps the
+# entries of a newer one, but deletes their initrds, so only an entry whose files exist is copied.
 systemd_boot_trial() (
-  init=$1 parameters=$2
-  shift 2
-  file=$(grep -lwF "init=$init" "$@" | sed 1q)
-  [ -n "$file" ] && sed "s|^options .*|& $parameters|; s/^title .*/title NICO trial/; /^sort-key/d" "$file"
+  init=$1 parameters=$2 partition=$3
+  shift 3
+  for file; do
+    grep -qwF "init=$init" "$file" || continue
+    sed -n 's/^\(linux\|initrd\|devicetree\)  *//p' "$file" | while read -r path; do [ -f "$partition/$path" ] || exit; done || continue
+    exec sed "s|^options .*|& $parameters|; s/^title .*/title NICO trial/; /^sort-key/d" "$file"
+  done
+  exit 1
 )
 
 # usage: select_once SYSTEM PARAMETERS
@@ -117,7 +122,7 @@ select_once() {
       mv "$3/grub.cfg.new" "$3/grub.cfg" && grub-editenv "$3/grubenv" set nico_trial=1 && sync -f "$3"
   else
     # With a boot counter, systemd-boot 258 and newer reboots if it cannot load the kernel.
-    text=$(systemd_boot_trial "$1" "$2 systemd.mask=systemd-bless-boot.service" "$4"/nixos-*.conf) &&
+    text=$(systemd_boot_trial "$1" "$2 systemd.mask=systemd-bless-boot.service" "$loader_directory" "$4"/nixos-*.conf) &&
       printf '%s\n' "$text" >"$4/$trial_entry+1.conf" && sync -f "$4" && bootctl set-oneshot "$trial_entry.conf"
   fi
 }

@@ -31,7 +31,7 @@ fn the_trial_has_only_the_new_system_with_its_secrets_and_the_added_parameters()
             "saved.cfg",
             "-new-secrets; then boot; fi\n  reboot\n}",
         ),
-        ("systemd_boot_trial", "nixos-*.conf", "-initrd.efi\n"),
+        ("systemd_boot_trial", ". nixos-*.conf", "-initrd.efi\n"),
     ] {
         let entry = run(&format!("{function} {NEW} 'a=b/+= c' {files}")).unwrap();
         assert!(
@@ -40,7 +40,14 @@ fn the_trial_has_only_the_new_system_with_its_secrets_and_the_added_parameters()
                 && entry.contains("-linux-new"),
             "{entry}"
         );
-        for absent in ["-old", "special", "savedefault", "submenu", "sort-key"] {
+        for absent in [
+            "-old",
+            "deleted",
+            "special",
+            "savedefault",
+            "submenu",
+            "sort-key",
+        ] {
             assert!(!entry.contains(absent), "{entry}");
         }
         assert_eq!(entry.contains("search --set="), function == "grub_trial");
