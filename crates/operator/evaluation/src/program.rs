@@ -146,6 +146,8 @@ fn tune(command: &mut Command, version: &str, heap: u64, limit: Option<u64>) -> 
     command.env("GC_INITIAL_HEAP_SIZE", heap.to_string());
     // The other cores have their own processes, and each marker thread takes address space.
     command.env("GC_MARKERS", "1");
+    // Nix 2.35 links mimalloc, which would reserve 1 GiB of the address space at its start.
+    command.env("MIMALLOC_ARENA_RESERVE", "64MiB");
     // Concurrent processes would contend for Nix's own cache, which does not store results of `--apply`.
     command.args(["--option", "eval-cache", "false"]);
     if !version.contains("Determinate Nix") {
@@ -178,7 +180,10 @@ mod tests {
             let has_cores = command.get_args().any(|it| it == "eval-cores");
             assert_eq!(has_cores, sets_cores, "{version}");
             let heap = ("GC_INITIAL_HEAP_SIZE".as_ref(), Some("536870912".as_ref()));
-            assert!(command.get_envs().any(|it| it == heap), "{version}");
+            let arena = ("MIMALLOC_ARENA_RESERVE".as_ref(), Some("64MiB".as_ref()));
+            for variable in [heap, arena] {
+                assert!(command.get_envs().any(|it| it == variable), "{version}");
+            }
         }
     }
 }
