@@ -70,6 +70,9 @@ pub(crate) struct Cluster {
     pub(crate) unnoticed: BTreeSet<MachineName>,
 }
 
+/// The key of kubeadm's taint.
+pub(crate) const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
+
 /// A Node object in the workload cluster.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NodeObject {
@@ -77,7 +80,6 @@ pub(crate) struct NodeObject {
     pub(crate) reports_ready: bool,
     /// The `renewTime` of the Node's Lease.
     pub(crate) renewed_at: i64,
-    pub(crate) is_tainted: bool,
     pub(crate) settings: Arc<NodeSettings>,
     pub(crate) unschedulable: bool,
     pub(crate) is_cordoned_by_user: bool,
@@ -291,6 +293,14 @@ impl Cluster {
 }
 
 impl NodeObject {
+    /// Whether the Node keeps ordinary Pods away, as kubeadm's control plane nodes do.
+    pub(crate) fn is_reserved(&self) -> bool {
+        self.settings
+            .taints
+            .iter()
+            .any(|it| it.key == CONTROL_PLANE)
+    }
+
     pub(crate) fn observed(&self, name: &MachineName, with_lease: bool) -> Node {
         Node {
             has_runtime: true,
@@ -301,7 +311,7 @@ impl NodeObject {
             ready_changed: None,
             message: "kubelet stopped posting status".to_owned(),
             unschedulable: self.unschedulable,
-            is_tainted: self.is_tainted,
+            is_tainted: self.is_reserved(),
             settings: self.settings.clone(),
             kubelet_version: self.minor.map(|minor| format!("v1.{minor}.0")),
             machine_id: Some(self.machine_id.to_string()),

@@ -9,7 +9,7 @@ use nico_cluster_plan::observed::Observed;
 use nico_cluster_plan::plan::Plan;
 
 use super::pods;
-use crate::cluster::Cluster;
+use crate::cluster::{CONTROL_PLANE, Cluster};
 use crate::view::POD_START;
 use crate::world::World;
 
@@ -17,7 +17,7 @@ fn has_taint(settings: &NodeSettings, key: &str) -> bool {
     settings.taints.iter().any(|it| it.key == key)
 }
 
-/// Whether a Node has exactly what its Machine declares, apart from the label that a user has added.
+/// Whether a Node has exactly what its Machine declares, apart from what a user or its distribution has added.
 fn is_as_declared(
     world: &World,
     cluster: &Cluster,
@@ -36,7 +36,7 @@ fn is_as_declared(
     actual.labels.remove("manual");
     actual
         .taints
-        .retain(|it| !it.key.ends_with("out-of-service"));
+        .retain(|it| !it.key.ends_with("out-of-service") && it.key != CONTROL_PLANE);
     (declared.labels, declared.taints) == (actual.labels, actual.taints)
 }
 
@@ -75,6 +75,11 @@ pub(super) fn of_plan(
         emptied += usize::from(evicts);
         let violation = if before.labels.get("manual") != after.labels.get("manual") {
             "loses a label that NICO has not set"
+        } else if node.is_reserved()
+            && !has_taint(&after, CONTROL_PLANE)
+            && observed.cluster.spec.data_plane().size() > 0
+        {
+            "is opened to ordinary Pods in a cluster with workers"
         } else if is_new
             && !has_taint(&after, UNINITIALIZED)
             && !is_as_declared(world, cluster, machine, &after)
@@ -118,6 +123,11 @@ fn empties_most(cluster: &Cluster, plan: &Plan, next: &MachineName) -> bool {
 }
 
 pub(super) fn of_final_state(world: &World, cluster: &Cluster) -> Result<(), String> {
+    let reserved = cluster.nodes.values().filter(|it| it.is_reserved()).count();
+    let has_workers = cluster.object.spec.data_plane().size() > 0;
+    if !has_workers && reserved > 0 && cluster.nodes.keys().all(|it| cluster.selects(it)) {
+        return Err("the cluster has no workers, and a Node takes no Pods".to_owned());
+    }
     let mut nodes = cluster.nodes.iter().filter(|it| cluster.selects(it.0));
     match nodes.find(|(name, it)| !is_as_declared(world, cluster, name, &it.settings)) {
         Some((name, node)) => Err(format!(

@@ -29,7 +29,7 @@ pub(super) fn undrained(
     let can_drain = cluster.shape.drains && matches!(observed.workload, Workload::Reachable(_));
     let has_room = |machine| {
         cluster.nodes.iter().any(|(name, it)| {
-            name != machine && it.reports_ready && !it.unschedulable && !it.is_tainted
+            name != machine && it.reports_ready && !it.unschedulable && !it.is_reserved()
         })
     };
     let running = cluster.nodes.iter().filter(|(name, node)| {

@@ -107,3 +107,12 @@ fn a_group_whose_nodes_are_all_down_is_not_skipped() {
     assert!(!world.recent_log().contains("activates commit 1"));
     world.recover_and_converge().unwrap();
 }
+
+#[test]
+fn only_a_control_plane_without_workers_takes_pods() {
+    for (workers, reserved) in [(0, 0), (1, 3)] {
+        let world = world_after(&Setup::one_cluster(Kubeadm, 3, workers), &[]);
+        let nodes = world.clusters[0].nodes.values();
+        assert_eq!(nodes.filter(|it| it.is_reserved()).count(), reserved);
+    }
+}

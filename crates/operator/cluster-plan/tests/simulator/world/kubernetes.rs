@@ -208,12 +208,16 @@ impl World {
             }
         }
         let cluster = &mut self.clusters[number];
-        let settings =
+        let mut settings =
             super::placement::at_registration(self.hosts[machine].system.as_ref().unwrap());
+        let has_pod = settings.taints.is_empty();
+        let is_reserved = is_control_plane && cluster.shape.taints_control_planes;
+        settings
+            .taints
+            .extend(is_reserved.then(super::placement::control_plane_taint));
         let node = NodeObject {
-            has_pod: settings.taints.is_empty(),
+            has_pod,
             settings: settings.into(),
-            is_tainted: is_control_plane && cluster.shape.taints_control_planes,
             installation,
             machine_id,
             ..NodeObject::default()

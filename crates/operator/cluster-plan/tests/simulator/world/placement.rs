@@ -7,7 +7,7 @@ use nico_api::machine::{NodeSettings, Taint};
 use serde_json::{from_value, json};
 
 use super::World;
-use crate::cluster::NodeObject;
+use crate::cluster::{CONTROL_PLANE, NodeObject};
 use crate::events::Choice;
 use crate::host::System;
 
@@ -60,6 +60,10 @@ impl World {
 
 fn taint() -> Taint {
     from_value(json!({"key": "gpu", "effect": "NoExecute"})).unwrap()
+}
+
+pub(super) fn control_plane_taint() -> Taint {
+    from_value(json!({"key": CONTROL_PLANE, "effect": "NoSchedule"})).unwrap()
 }
 
 pub(super) fn edit_by_hand(node: &mut NodeObject) {

@@ -174,7 +174,7 @@ impl World {
         let nodes = cluster.nodes.iter().filter(move |(name, node)| {
             node.reports_ready
                 && !node.unschedulable
-                && !node.is_tainted
+                && !node.is_reserved()
                 && volume.is_none_or(|it| it == *name)
         });
         nodes.map(|(name, _)| name)
