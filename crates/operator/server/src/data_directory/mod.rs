@@ -102,6 +102,8 @@ impl DataDirectory {
             .map_err(Error::file(&directory.path))?;
         directory.finish_restore()?;
         directory.finish_encryption()?;
+        // While the server runs, a partial file may be that of a backup in progress.
+        files::sweep(&directory.backups())?;
         Ok(directory)
     }
 
@@ -324,7 +326,7 @@ impl DataDirectory {
             .rev()
             .filter(|name| name.starts_with(kind))
             .skip(BACKUPS_TO_KEEP);
-        for name in old.chain(names.iter().filter(|name| name.starts_with(PARTIAL))) {
+        for name in old {
             fs::remove_file(backups.join(name)).map_err(Error::file(&backups))?;
         }
         Ok(())
