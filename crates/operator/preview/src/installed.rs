@@ -74,7 +74,9 @@ pub fn parse(output: &str) -> Option<Vec<Package>> {
     all.first()?;
     let versioned = BTreeSet::from_iter(all.iter().filter(|it| !it.1.is_empty()).map(|it| it.0));
     let others = all.iter().filter(|(name, version)| {
-        ![KERNEL, installed].contains(name) && (!version.is_empty() || !versioned.contains(name))
+        ![KERNEL, installed].contains(name)
+            && !name.starts_with("nixos-system-")
+            && (!version.is_empty() || !versioned.contains(name))
     });
     let package = |name: &str, version: &str, after_reboot| Package {
         name: name.to_owned(),
@@ -98,7 +100,7 @@ mod tests {
     #[test]
     fn the_booted_kernel_replaces_the_installed_one_and_outputs_are_one_package() {
         let names = "linux-zen-6.12.31/bzImage linux-zen-6.12.31 linux-zen-6.12.31-modules-shrunk openssl-3.0.14-bin openssl-3.0.14 openssl \
-                     openssl-1.1.1w k3s-1.33.4+k3s1 util-linux-minimal-2.39-lib motd";
+                     openssl-1.1.1w k3s-1.33.4+k3s1 util-linux-minimal-2.39-lib motd nixos-system-cp-01-26.11";
         let paths = String::from_iter(names.split(' ').map(|it| format!("/nix/store/hash-{it}\n")));
         let found = parse(&format!("Welcome\n6.12.3-zen1\n{paths}")).unwrap();
         let listed = Vec::from_iter(found.iter().map(|it| format!("{} {}", it.name, it.version)));
