@@ -72,8 +72,11 @@ jobs:
       fail-fast: false
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
+        nixpkgs: [named]
+        # Shows a removed option half a year before users meet it.
+        include: [{ runner: ubuntu-24.04, nixpkgs: unstable }]
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 45
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
       - uses: cachix/install-nix-action@v31
@@ -81,12 +84,13 @@ jobs:
         run: |
           for input in nixpkgs disko; do
             url=$(nix eval --raw --file examples/flake/flake.nix "inputs.$input.url")
+            [ "$input ${{ matrix.nixpkgs }}" != "nixpkgs unstable" ] || url=github:NixOS/nixpkgs/nixos-unstable
             cp -r "$(nix flake prefetch --json "$url" | jq -r .storePath)" "$RUNNER_TEMP/$input"
             echo "NICO_${input^^}=$RUNNER_TEMP/$input" >>"$GITHUB_ENV"
           done
       - name: Evaluate the systems, verify their units, and build the initrd modules and the disko script
         run: sudo --preserve-env=NICO_NIXPKGS,NICO_DISKO env "PATH=$PATH" scripts/check-example --build
-      - name: Evaluate the host files that `nico init` generates
+      - name: Evaluate every variant of the flake and of the host files that `nico init` generates
         # These tests cover both architectures on any host.
         if: runner.arch == 'X64'
         run: |

@@ -1,4 +1,4 @@
-//! Records the commit for `nico version`. `NICO_COMMIT` names it where there is no Git repository.
+//! Records the commit for `nico version` and `nico server move`. `NICO_COMMIT` names it where there is no Git repository.
 
 use std::path::Path;
 use std::process::Command;
@@ -11,11 +11,10 @@ fn main() {
     }
     let commit = std::env::var("NICO_COMMIT")
         .ok()
-        .or_else(|| git(&["rev-parse", "--short=7", "HEAD"]));
-    println!(
-        "cargo::rustc-env=NICO_COMMIT={}",
-        commit.as_deref().unwrap_or("unknown")
-    );
+        .or_else(|| git(&["rev-parse", "HEAD"]));
+    let commit = commit.as_deref().unwrap_or("unknown");
+    println!("cargo::rustc-env=NICO_COMMIT={commit}");
+    println!("cargo::rustc-env=NICO_SHORT_COMMIT={commit:.7}");
 }
 
 fn git(arguments: &[&str]) -> Option<String> {

@@ -2,6 +2,7 @@
 {
   config,
   lib,
+  options,
   pkgs,
   utils,
   ...
@@ -10,8 +11,14 @@ let
   inherit (lib) mkOption types;
   cfg = config.services.nico-server;
   data = "/var/lib/nico/server";
-  isServer = name: config.services.${name}.enable or false && config.services.${name}.role == "server";
+  inherit (import ../../examples/flake/modules/supported.nix options config) services;
+  isServer = name: services.${name}.enable or false && services.${name}.role == "server";
   hasApiServer = isServer "k3s" || isServer "rke2";
+
+  extraArgs = toString cfg.extraArgs;
+  opensNetboot = cfg.openFirewall && lib.hasInfix "--netboot" extraArgs;
+  givenBootPort = builtins.match ".*--boot-port[ =]([0-9]+).*" extraArgs;
+  bootPort = if givenBootPort == null then 6480 else builtins.fromJSON (builtins.head givenBootPort);
 in
 {
   options.services.nico-server = {
@@ -39,7 +46,7 @@ in
       type = types.bool;
       default = cfg.onNode;
       defaultText = "the value of `onNode`";
-      description = "Whether to open the port in the firewall.";
+      description = "Whether to open the port in the firewall, and with `--netboot` those of network boot.";
     };
     ageKeyFile = mkOption {
       type = types.nullOr types.str;
@@ -57,7 +64,12 @@ in
 
   config = lib.mkIf cfg.enable {
     environment.systemPackages = [ cfg.package ];
-    networking.firewall.allowedTCPPorts = lib.optional cfg.openFirewall cfg.port;
+    networking.firewall.allowedTCPPorts = lib.optional cfg.openFirewall cfg.port ++ lib.optional opensNetboot bootPort;
+    networking.firewall.allowedUDPPorts = lib.optionals opensNetboot [
+      67
+      69
+      4011
+    ];
 
     systemd.services.nico-server = {
       description = "NICO server";
@@ -73,10 +85,11 @@ in
       };
       path = [
         config.nix.package
+        # Git LFS starts SSH through the `sh` in the PATH.
+        pkgs.bash
         pkgs.git
         pkgs.git-lfs
         pkgs.gnupg
-        pkgs.nixos-anywhere
         pkgs.openssh
         pkgs.zstd
       ];
@@ -109,6 +122,11 @@ in
         NoNewPrivileges = true;
         PrivateTmp = true;
         ProtectSystem = "full";
+      }
+      # Evaluations and builds are part of this unit, and must not starve etcd.
+      // lib.optionalAttrs cfg.onNode {
+        CPUWeight = 20;
+        IOWeight = 20;
       };
     };
   };

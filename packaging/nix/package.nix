@@ -1,5 +1,8 @@
 {
   flake,
+  # Builds what the README installs, which a node can compile: `nico server` and the commands for clusters.
+  onlyServer ? false,
+  bash,
   git,
   git-lfs,
   ipmitool,
@@ -7,6 +10,7 @@
   makeBinaryWrapper,
   nixos-anywhere,
   openssh,
+  util-linux,
   zstd,
   rustPlatform,
 }:
@@ -19,7 +23,12 @@ rustPlatform.buildRustPackage {
   src = flake;
   cargoLock.lockFile = ../../Cargo.lock;
   cargoBuildFlags = [ "--package=nico-cli" ];
-  env.NICO_COMMIT = flake.shortRev or "unknown";
+  buildType = if onlyServer then "quick" else "release";
+  buildNoDefaultFeatures = onlyServer;
+  buildFeatures = if onlyServer then [ "server" ] else [ ];
+  # The server and etcd may run beside this build.
+  preBuild = "${util-linux}/bin/renice --priority 19 $$";
+  env.NICO_COMMIT = flake.rev or "unknown";
   # The tests need root and network namespaces.
   doCheck = false;
 
@@ -27,7 +36,7 @@ rustPlatform.buildRustPackage {
   # `nix` comes from the user's PATH, so that it matches the daemon.
   postInstall = ''
     sh packaging/install-extras $out
-    wrapProgram $out/bin/nico --suffix PATH : ${git}/bin:${git-lfs}/bin:${ipmitool}/bin:${nixos-anywhere}/bin:${openssh}/bin:${zstd}/bin
+    wrapProgram $out/bin/nico --suffix PATH : ${bash}/bin:${git}/bin:${git-lfs}/bin:${ipmitool}/bin:${nixos-anywhere}/bin:${openssh}/bin:${zstd}/bin
   '';
 
   meta = {

@@ -13,6 +13,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use nico_sandbox::distribution::{Distribution, Release};
 use nico_sandbox::kubeadm::Kubeadm;
 use nico_sandbox::real_k3s::RealK3s;
+use nico_sandbox::tutorial::Programs;
 use nico_sandbox::{DemoOptions, K3sError, Kubernetes, UpOptions, tools, tutorial};
 
 #[derive(Args)]
@@ -29,11 +30,14 @@ enum Command {
     /// own network, home directory and Nix store, and your browser can reach the web UI of a `nico server` that you
     /// start in it. Everything is removed when the shell exits.
     Tutorial {
+        /// Kubernetes distribution that the machines can run. Choose the same one with `nico init --distribution`.
+        #[arg(long, value_name = "KIND", default_value = "simulated")]
+        kubernetes: KubernetesKind,
         /// Run this k3s binary on the machines, instead of the simulation.
-        #[arg(long, value_name = "BINARY")]
+        #[arg(long, value_name = "BINARY", conflicts_with = "kubernetes")]
         k3s: Option<PathBuf>,
         /// Run this k0s binary on the machines, for `nico init --distribution k0s`.
-        #[arg(long, value_name = "BINARY", conflicts_with = "k3s")]
+        #[arg(long, value_name = "BINARY", conflicts_with_all = ["kubernetes", "k3s"])]
         k0s: Option<PathBuf>,
     },
     /// Open another shell in the sandbox of `nico sandbox tutorial`.
@@ -147,12 +151,18 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<()> {
                 k3s: k3s.as_deref().map(real_k3s).transpose()?,
             })
             .await?),
-            Command::Tutorial { k3s, k0s } => {
-                let k3s = k3s.map(|it| release(Distribution::K3s, &it));
-                let real = k3s
-                    .or(k0s.map(|it| release(Distribution::K0s, &it)))
-                    .transpose()?;
-                Ok(tutorial::run_with(&this_program()?, real.as_ref()).await?)
+            Command::Tutorial {
+                kubernetes,
+                k3s,
+                k0s,
+            } => {
+                let programs = match (kubernetes, k3s, k0s) {
+                    (_, Some(path), _) => Programs::Release(release(Distribution::K3s, &path)?),
+                    (_, _, Some(path)) => Programs::Release(release(Distribution::K0s, &path)?),
+                    (KubernetesKind::Kubeadm, ..) => Programs::Kubeadm(kubeadm()?),
+                    _ => Programs::Simulated,
+                };
+                Ok(tutorial::run(&this_program()?, &programs).await?)
             }
             Command::Shell { id } => Ok(tutorial::open_shell(id.as_deref())?),
             Command::Up(arguments) => up(&arguments).await,
@@ -190,17 +200,20 @@ fn real_k3s(path: &Path) -> anyhow::Result<RealK3s> {
     RealK3s::detect(path).context("cannot run real k3s on this host")
 }
 
-async fn up(arguments: &Up) -> anyhow::Result<()> {
+fn kubeadm() -> anyhow::Result<Kubeadm> {
     // Detection needs root, so its error would otherwise hide that cause.
+    tools::check(tools::FOR_CLUSTERS)?;
+    Kubeadm::detect().context("cannot run real Kubernetes on this host")
+}
+
+async fn up(arguments: &Up) -> anyhow::Result<()> {
     tools::check(tools::FOR_CLUSTERS)?;
     let kubernetes = match (&arguments.k3s, arguments.kubernetes) {
         (Some(path), _) => Kubernetes::K3s(real_k3s(path)?),
         (None, KubernetesKind::Simulated) => Kubernetes::Simulated,
         (None, KubernetesKind::SimulatedRke2) => Kubernetes::Simulation(Distribution::Rke2),
         (None, KubernetesKind::SimulatedK0s) => Kubernetes::Simulation(Distribution::K0s),
-        (None, KubernetesKind::Kubeadm) => Kubernetes::Kubeadm(
-            Kubeadm::detect().context("cannot run real Kubernetes on this host")?,
-        ),
+        (None, KubernetesKind::Kubeadm) => Kubernetes::Kubeadm(kubeadm()?),
     };
     let nico = this_program()?;
     Ok(nico_sandbox::up(UpOptions { nico, kubernetes }).await?)

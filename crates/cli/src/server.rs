@@ -1,6 +1,7 @@
 //! `nico server`: API server, operator and web UI in one process.
 
 pub(crate) mod backup;
+mod flags;
 mod kubeconfigs;
 mod moving;
 mod names;
@@ -43,9 +44,12 @@ const MOVED: u8 = 4;
 /// All three run in one process and keep their state in a data directory, so you do not need a management
 /// cluster. Exits with code 4 if the server of that directory has moved to another host.
 #[derive(Args)]
-#[command(args_conflicts_with_subcommands = true)]
+#[command(args_conflicts_with_subcommands = true, args_override_self = true)]
 #[group(skip)]
 pub(crate) struct Arguments {
+    // This field is first, because the others take their values away.
+    #[command(flatten)]
+    given: flags::Given,
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
@@ -231,6 +235,7 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         },
         public_certificate: certificate.zip(key),
         clusters: settings.clusters(),
+        launch: arguments.given.launch(),
     };
     let folder = arguments.data.open()?;
     // Commands find the server by themselves, unless --data names another directory.

@@ -15,7 +15,7 @@ use crate::connection::{Connection, Management};
 use crate::format::Output;
 
 /// Version and commit, as Semantic Versioning writes build metadata.
-pub(crate) const BUILD: &str = concat!(env!("CARGO_PKG_VERSION"), "+", env!("NICO_COMMIT"));
+pub(crate) const BUILD: &str = concat!(env!("CARGO_PKG_VERSION"), "+", env!("NICO_SHORT_COMMIT"));
 
 const PATIENCE: Duration = Duration::from_secs(5);
 

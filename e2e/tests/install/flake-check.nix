@@ -8,6 +8,7 @@ let
   };
   pkgs = {
     inherit lib;
+    bash = package "bash";
     git = package "git";
     git-lfs = package "git-lfs";
     ipmitool = package "ipmitool";
@@ -16,6 +17,7 @@ let
     makeBinaryWrapper = package "wrapper";
     nixos-anywhere = package "nixos-anywhere";
     openssh = package "openssh";
+    util-linux = package "util-linux";
     stdenv.hostPlatform.system = "aarch64-linux";
     rustPlatform.buildRustPackage =
       it:
@@ -33,6 +35,7 @@ let
   nixos = {
     options.environment.systemPackages = option (lib.types.listOf lib.types.package);
     options.networking.firewall.allowedTCPPorts = option (lib.types.listOf lib.types.port);
+    options.networking.firewall.allowedUDPPorts = option (lib.types.listOf lib.types.port);
     options.nix.package = option lib.types.package;
     options.systemd.services = option (lib.types.attrsOf lib.types.anything);
     config.nix.package = package "nix";

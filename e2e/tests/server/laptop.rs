@@ -10,7 +10,7 @@ use kube::Client;
 use nico_e2e::{Process, eventually, nico_binary, output};
 use nico_sandbox::distribution::Distribution;
 use nico_sandbox::host::Host;
-use nico_sandbox::tutorial::Tutorial;
+use nico_sandbox::tutorial::{Programs, Tutorial};
 use nico_sandbox::{Sandbox, stack};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -55,12 +55,10 @@ impl Laptop {
 
     /// The workstation of `nico sandbox tutorial`, with these hosts. Only its commands can reach their addresses.
     pub(crate) fn for_tutorial(hosts: &[(&str, u8)]) -> Result<Self> {
+        let programs = nico_e2e::real::release(Distribution::K3s)?
+            .map_or(Programs::Simulated, Programs::Release);
         Ok(Self {
-            tutorial: Some(Tutorial::create_with(
-                &nico_binary()?,
-                hosts,
-                nico_e2e::real::release(Distribution::K3s)?.as_ref(),
-            )?),
+            tutorial: Some(Tutorial::create(&nico_binary()?, hosts, &programs)?),
             ..Self::new()?
         })
     }

@@ -9,22 +9,23 @@ let
   # The number of generations in the boot menu. Each can have its own kernel and initrd in /boot.
   bootEntries = 5;
 
-  # The option that limits the entries, for each boot loader that this version of NixOS has.
-  limitOptions = builtins.intersectAttrs options.boot.loader {
-    generic-extlinux-compatible = "configurationLimit";
-    grub = "configurationLimit";
-    limine = "maxGenerations";
-    refind = "maxGenerations";
-    systemd-boot = "configurationLimit";
+  limit = lib.mkDefault bootEntries;
+  menus = import ./supported.nix options.boot.loader {
+    generic-extlinux-compatible.configurationLimit = limit;
+    grub.configurationLimit = limit;
+    limine.maxGenerations = limit;
+    refind.maxGenerations = limit;
+    systemd-boot.configurationLimit = limit;
   };
 
   # A machine can set a higher limit, or null for none. Its boot menu must not list deleted
   # generations. The previous generation is always kept, because a rollback needs it.
-  limits = lib.mapAttrsToList (loader: option: config.boot.loader.${loader}.${option}) limitOptions;
+  limitsOf = loader: menu: builtins.attrValues (builtins.intersectAttrs menu config.boot.loader.${loader});
+  limits = builtins.concatLists (lib.mapAttrsToList limitsOf menus);
   generations = builtins.foldl' lib.max 2 limits;
 in
 {
-  boot.loader = builtins.mapAttrs (_: option: { ${option} = lib.mkDefault bootEntries; }) limitOptions;
+  boot.loader = menus;
 
   # Runs every night. The running system, the booted system and a system that NICO has staged are
   # garbage collector roots, so they are kept.

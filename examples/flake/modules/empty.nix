@@ -1,6 +1,6 @@
 # The reset configuration for a machine that belongs to no cluster. It keeps SSH access and removes
 # all cluster data.
-{ config, pkgs, ... }:
+{ config, options, pkgs, ... }:
 {
   system.activationScripts.leaveCluster = {
     # Until the etc step has run, files in /etc still link to the previous system.
@@ -20,17 +20,17 @@
       '';
   };
 
-  assertions = [
+  assertions = with import ./supported.nix options config; [
     {
-      assertion = !config.services.k3s.enable;
+      assertion = !(services.k3s.enable or false);
       message = "The reset configuration deletes k3s' data, so it cannot run k3s: remove services.k3s.enable from hosts/.";
     }
     {
-      assertion = !config.services.rke2.enable;
+      assertion = !(services.rke2.enable or false);
       message = "The reset configuration deletes RKE2's data, so it cannot run RKE2: remove services.rke2.enable from hosts/.";
     }
     {
-      assertion = import ../distribution.nix == "kubeadm" -> !config.virtualisation.containerd.enable;
+      assertion = import ../distribution.nix == "kubeadm" -> !(virtualisation.containerd.enable or false);
       message = "The reset configuration deletes containerd's data, so it cannot run containerd: remove virtualisation.containerd.enable from hosts/.";
     }
   ];

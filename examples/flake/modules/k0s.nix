@@ -10,7 +10,7 @@
   ...
 }:
 let
-  # By default, k0s controllers have no Node and run no Pods. A cluster without workers needs `true`.
+  # Whether controllers have a Node and run Pods although the cluster has workers. Without workers, they always do.
   controllersRunPods = false;
 
   inherit (import ./addresses.nix { inherit cluster node; })
@@ -22,7 +22,7 @@ let
   k0s = import ./k0s/package.nix pkgs;
   isController = node.role == "server";
   role = if isController then "controller" else "worker";
-  hasNode = !isController || controllersRunPods;
+  hasNode = !isController || controllersRunPods || cluster.workers == [ ];
 
   # https://docs.k0sproject.io/stable/configuration/
   spec = {
@@ -69,7 +69,7 @@ let
   ++ lib.optional (hasNode && cluster ? startupTaint) "--taints=${cluster.startupTaint}:NoSchedule"
   ++ lib.optionals isController (
     [ "--config=/etc/k0s/k0s.yaml" ]
-    ++ lib.optional controllersRunPods "--enable-worker --no-taints"
+    ++ lib.optional hasNode "--enable-worker --no-taints"
     ++ lib.optional usesIPv6 "--feature-gates=IPv6SingleStack=true"
   );
 
@@ -161,8 +161,4 @@ in
         { extraCommands = "iptables -A nixos-fw -p 4 -j nixos-fw-accept"; }
     ))
   ];
-
-  warnings = lib.optional (
-    !hasNode && cluster.workers == [ ]
-  ) "No Pod can run in this cluster: add a worker, or set controllersRunPods in modules/k0s.nix.";
 }

@@ -1,6 +1,11 @@
 # Keeps the host's network services away from the interfaces of Pods and CNI plugins. dhcpcd, for
 # example, would give each of them an address and a route in 169.254.0.0/16.
-{ config, lib, ... }:
+{
+  config,
+  lib,
+  options,
+  ...
+}:
 let
   interfaces = [
     "cali*"
@@ -15,8 +20,10 @@ let
   ];
 in
 {
-  networking.dhcpcd.denyInterfaces = interfaces;
-  networking.networkmanager.unmanaged = map (name: "interface-name:${name}") interfaces;
+  networking = import ./supported.nix options.networking {
+    dhcpcd.denyInterfaces = interfaces;
+    networkmanager.unmanaged = map (name: "interface-name:${name}") interfaces;
+  };
 
   # systemd-networkd uses the first file that matches an interface, so this one sorts early.
   systemd.network.networks."05-pod-interfaces" = lib.mkIf config.systemd.network.enable {

@@ -8,8 +8,8 @@ use nico_netboot::{Settings, Source};
 #[derive(Args)]
 #[group(skip)]
 pub(crate) struct Arguments {
-    /// Boot machines on this network interface into the NixOS installer, beside your DHCP server. Unknown machines are
-    /// answered only after `nico machines invite`. Opens UDP ports 67, 69 and 4011, and --boot-port.
+    /// Boot machines on this network interface, given by its name or address, into the NixOS installer, beside your DHCP
+    /// server. Unknown machines are answered only after `nico machines invite`. Opens UDP ports 67, 69 and 4011, and --boot-port.
     #[arg(long, env = "NICO_NETBOOT", value_name = "INTERFACE")]
     pub(crate) netboot: Option<String>,
     /// TCP port on which the boot files are served over plain HTTP.

@@ -2,6 +2,7 @@
 
 mod kubeconfigs;
 mod node;
+mod unit;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -13,12 +14,14 @@ use kube::{Api, Client, ResourceExt};
 use nico_api::nixos_configuration::Step;
 use nico_api::{KubernetesCluster, Machine, NixosConfiguration};
 use nico_backups::BackupKeys;
+use nico_server::access::{AccessClient, Launch};
 use nico_server::moving::{ARRIVAL_FILE, Move, Stage, State};
 use nico_server::transfer::{self, Host};
 use nico_server::{DataDirectory, copies};
 use nico_ssh::Session;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::flags::Sorted;
 use super::{Data, backup, names};
 use crate::connection::{Connection, Management};
 use crate::output::Screen;
@@ -35,8 +38,8 @@ const RECOGNITION_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Move the NICO server to a node of its cluster, or back to this host.
 ///
-/// Adds the server's NixOS module to the flake if the machine lacks it, and waits until that commit is deployed. Then moves the data
-/// and the etcd backups, and updates your kubeconfigs. The old server exits. If the command is interrupted, run it again.
+/// Adds the server's NixOS module to the flake, with the commit and the flags of the running server, and waits until that is
+/// deployed. Then moves the data and the etcd backups, and updates your kubeconfigs. The old server exits. If the command is interrupted, run it again.
 #[derive(Args)]
 pub(super) struct Arguments {
     /// Name of the Machine that is to run the server.
@@ -51,14 +54,10 @@ pub(super) struct Arguments {
     /// Push the commit with the module, instead of waiting for you to do so.
     #[arg(long)]
     push: bool,
-    /// Flake reference of NICO itself, for a flake that does not have that input yet.
-    #[arg(
-        long,
-        env = "NICO_INIT_NICO",
-        value_name = "REFERENCE",
-        default_value = "github:homystack/nico"
-    )]
-    nico: String,
+    /// Git repository of NICO itself, as a URL or a flake reference. Required if the flake has no input `nico` yet. The node
+    /// gets the commit of the running server, unless the reference names one.
+    #[arg(long, env = "NICO_INIT_NICO", value_name = "REFERENCE")]
+    nico: Option<String>,
     #[command(flatten)]
     data: Data,
     #[command(flatten)]
@@ -73,7 +72,7 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     .await?;
     // A move to this host was interrupted after the old server had exited.
     if connected.is_err() && arguments.here && arguments.data.path().join(ARRIVAL_FILE).exists() {
-        return settle_here(&arguments, &arguments.data.open()?);
+        return settle_here(&arguments, &arguments.data.open()?, &[]);
     }
     let source = connected?;
     let mut credentials = Credentials::find(&arguments, &source)?;
@@ -116,9 +115,20 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
             credentials.make_portable(&source).await?;
             credentials.keep_recovery_key(&key.to_text())?;
             Box::pin(move_to(&node, &source, own, &credentials)).await?;
+            node.await_copies(&machines, &credentials.client(&node.url).await?)
+                .await;
             Ok(Screen::new().say(&node.conclusion(&machines, &credentials))?)
         }
     }
+}
+
+async fn launch(source: &Management) -> anyhow::Result<Launch> {
+    let launch = AccessClient::new(source.client.clone(), &source.url)
+        .launch()
+        .await;
+    launch.context(
+        "cannot read the server's flags; if it is older than this command, upgrade it first",
+    )
 }
 
 async fn stay(source: &Management, name: &str) -> anyhow::Result<()> {
@@ -176,6 +186,11 @@ async fn move_here(
         "{} has the data of another server; choose a directory with --data",
         directory.path().display()
     );
+    let flags = Sorted::of(&launch(source).await?.flags);
+    ensure!(
+        !flags.is_encrypted || !arguments.data.keys.read()?.is_empty(),
+        "the data directory is encrypted; pass its key with --age-key-file"
+    );
     let old = session_to(source, own).await?;
     let arrival = async {
         let (attempt, data) = pause(
@@ -195,17 +210,31 @@ async fn move_here(
         }
     };
     dismiss(&source.client, &attempt, &names::default_url()).await?;
-    settle_here(arguments, &directory)
+    settle_here(arguments, &directory, &flags.moving)
 }
 
-fn settle_here(arguments: &Arguments, directory: &DataDirectory) -> anyhow::Result<()> {
+fn settle_here(
+    arguments: &Arguments,
+    directory: &DataDirectory,
+    flags: &[(String, String)],
+) -> anyhow::Result<()> {
     if let Some(credentials) = Credentials::without_server(arguments) {
         credentials.redirect(&names::default_url())?;
     }
     directory.receive(true)?;
+    let flags = flags.iter().map(|(name, value)| match name.as_str() {
+        "netboot" => " --netboot INTERFACE".to_owned(),
+        _ => format!(" --{name} {}", nico_ssh::quote(value)),
+    });
+    let key = if directory.is_encrypted() {
+        " --age-key-file FILE"
+    } else {
+        ""
+    };
     Ok(Screen::new().say(&format!(
-        "The server's data is in {}. No server manages the cluster until you start `nico server` here.",
-        directory.path().display()
+        "The server's data is in {}. No server manages the cluster until you start it here:\n  nico server{key}{}",
+        directory.path().display(),
+        String::from_iter(flags)
     ))?)
 }
 

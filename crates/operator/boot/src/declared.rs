@@ -21,10 +21,12 @@ const MOUNTED_EARLY: &[&str] = &[
     "/var/log",
 ];
 
-/// The result of [`DECLARED`]. `None` means unknown, and never leads to a refusal.
+/// The result of [`DECLARED`]. `None` means that the system has no such option.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Declared {
+    /// The options that fail to evaluate. If there are any, the other fields are empty.
+    pub(crate) unreadable: Vec<String>,
     pub(crate) has_initrd: Option<bool>,
     pub(crate) file_systems: Option<Vec<FileSystem>>,
     /// The modules that the initrd lists.
@@ -55,6 +57,14 @@ pub struct Declared {
 }
 
 impl Declared {
+    /// Reads the result of [`DECLARED`]. If a value has an unexpected type, the whole of `boot` counts as unreadable.
+    pub fn read(value: &serde_json::Value) -> Self {
+        Self::deserialize(value).unwrap_or_else(|_| Self {
+            unreadable: vec!["boot".to_owned()],
+            ..Self::default()
+        })
+    }
+
     /// Returns where the boot loader keeps kernels, or `None` if it is neither systemd-boot nor GRUB.
     pub fn kernels(&self) -> Option<Kernels> {
         self.kernels.clone()

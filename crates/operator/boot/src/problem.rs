@@ -40,12 +40,14 @@ pub enum Kind {
     Address,
     /// The D-Bus implementation changes.
     Dbus,
+    /// A setting cannot be read, and so cannot be checked.
+    Unreadable,
 }
 
 /// The certainty of a [`Problem`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Severity {
-    /// The facts prove that the system cannot boot on this host.
+    /// The facts prove that the system cannot boot on this host, or it cannot be checked.
     Unbootable,
     /// The difference may be intended or harmless.
     Warning,

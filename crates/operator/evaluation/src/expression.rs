@@ -2,7 +2,14 @@
 
 use crate::queue::Member;
 
-pub(crate) const GROUP: &str = include_str!("group.nix");
+/// `group.nix`, applied to the function with which the generated flake also leaves out removed options.
+pub(crate) const GROUP: &str = concat!(
+    "(\n",
+    include_str!("group.nix"),
+    ") (\n",
+    include_str!("../../../../examples/flake/modules/supported.nix"),
+    ")"
+);
 
 /// Returns the function to apply to `nixosConfigurations`.
 pub(crate) fn group(details: &str, members: &[Member]) -> String {

@@ -26,15 +26,19 @@ pub(crate) struct Interface {
 }
 
 impl Interface {
+    /// Finds an interface by its name, or by one of its addresses.
     pub(crate) fn find(name: &str) -> Result<Self, Error> {
+        let all = if_addrs::get_if_addrs().unwrap_or_default();
+        let owner = all.iter().find(|it| name.parse() == Ok(it.ip()));
         let interface = Self {
-            name: name.to_owned(),
+            name: owner.map_or(name, |it| &it.name).to_owned(),
         };
         if !name.is_empty() && interface.socket(Type::DGRAM).is_ok() {
             return Ok(interface);
         }
-        let all = if_addrs::get_if_addrs().unwrap_or_default().into_iter();
-        let others = all.filter(|it| it.ip().is_ipv4() && !it.is_loopback());
+        let others = all
+            .iter()
+            .filter(|it| it.ip().is_ipv4() && !it.is_loopback());
         Err(Error::NoInterface {
             name: interface.name,
             others: Vec::from_iter(others.map(|it| format!("{} ({})", it.name, it.ip())))

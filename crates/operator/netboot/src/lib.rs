@@ -44,7 +44,7 @@ use state::Shared;
 /// The settings of network boot.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The name of the network interface.
+    /// The name of the network interface, or one of its addresses.
     pub interface: String,
     /// The TCP port of the boot files.
     pub port: u16,

@@ -53,6 +53,8 @@ pub struct Options {
     pub public_certificate: Option<(String, String)>,
     /// Settings of the cluster controller, which the web UI uses to compute plans.
     pub clusters: nico_clusters::Settings,
+    /// The build and the flags, which administrators can read.
+    pub launch: access::Launch,
 }
 
 /// A running server.
@@ -115,6 +117,7 @@ impl Server {
             sessions,
             monitor: monitor.clone(),
             issuer: Box::new(api.issuer()),
+            launch: options.launch,
             url: match (options.names.first(), api.address().port()) {
                 (Some(name), port) if name.contains(':') => format!("https://[{name}]:{port}"),
                 (Some(name), port) => format!("https://{name}:{port}"),

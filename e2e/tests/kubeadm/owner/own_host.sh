@@ -19,7 +19,7 @@ deploy() {
 own_option() { (cd clusters && option "$1" "$2 = if node.name == \"cp-01\" then $3 else $4;"); }
 
 form() {
-    start_server
+    start_server --netboot eth0
     await_server
     mapfile -t addresses < <(seq -f 10.0.0.1%g "$NODES")
     nico machines add "${addresses[@]}"
@@ -33,8 +33,8 @@ form() {
     (push Application 0)
     settle
     nico kubeconfig home
-    kubectl taint nodes --all node-role.kubernetes.io/control-plane- || true
     kubectl create deployment web --image localhost/sandbox/busybox:1 -- sh -c 'trap exit TERM; sleep 1d & wait'
+    kubectl rollout status deployment web --timeout 2m
     nico etcd backup home
 }
 
@@ -55,6 +55,7 @@ move_in() {
     says 'has moved' nico server
     await says 'NICO runs on cp-01' nico status home
     says 'NICO runs on cp-01' nico plan home
+    nico machines invite --cancel
     nico etcd restore home --dry-run
     settle
 }

@@ -8,7 +8,7 @@ use std::process::Command;
 use anyhow::Result;
 use nico_e2e::{Process, kubeadm_or_skip, nico_binary, output, real, say};
 use nico_sandbox::distribution::Distribution;
-use nico_sandbox::tutorial::Tutorial;
+use nico_sandbox::tutorial::{Programs, Tutorial};
 
 pub struct Workstation {
     pub tutorial: Tutorial,
@@ -22,13 +22,11 @@ impl Workstation {
             return Ok(None);
         };
         let nico = nico_binary()?;
-        let (tutorial, distribution) = match real::release(Distribution::K3s)? {
-            Some(k3s) => (Tutorial::create_with(&nico, hosts, Some(&k3s))?, "k3s"),
-            None => (
-                Tutorial::create_with_kubeadm(&nico, hosts, &kubeadm)?,
-                "kubeadm",
-            ),
+        let (programs, distribution) = match real::release(Distribution::K3s)? {
+            Some(k3s) => (Programs::Release(k3s), "k3s"),
+            None => (Programs::Kubeadm(kubeadm), "kubeadm"),
         };
+        let tutorial = Tutorial::create(&nico, hosts, &programs)?;
         let home = tutorial.home();
         fs::create_dir_all(home.join("www/cgi-bin"))?;
         for (path, script) in [

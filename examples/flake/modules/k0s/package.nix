@@ -5,15 +5,15 @@
 pkgs:
 let
   # These hashes are the ones that github.com/nix-community/k0s-nix records for the release.
-  version = "1.35.7+k0s.0";
+  version = "1.36.8+k0s.0";
   binaries = {
     x86_64-linux = {
       architecture = "amd64";
-      hash = "sha256-RGW1phSwPpTmeyOedEiyndIabbtBWVe8zPiZtDFKmME=";
+      hash = "sha256-BBd013c2kQ8VEkDs+2bd/gYG3fQ48NrssvZN0Mx4u9M=";
     };
     aarch64-linux = {
       architecture = "arm64";
-      hash = "sha256-etbp8RPG432hQGzpxc1y6eKEOEOvvkdoEIweucxhi2Y=";
+      hash = "sha256-ckaUeSqWPnaVx7uwstjaND0+pKNqoVCiKqOUFppMRSY=";
     };
   };
 

@@ -10,24 +10,30 @@ use nico_api::kubernetes_cluster::conditions::ROLLING_OUT;
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, Phase};
 use nico_api::node_change::NodeChange;
 use nico_api::{KubernetesCluster, Machine, NixosConfiguration, condition};
-use nico_enrolment::init::server_module;
+use nico_enrolment::init::server_module::{self, Settings, Source};
+use nico_runtime::server_status::ServerStatus;
+use nico_server::access::Launch;
 use nico_server::copies;
 use nico_server::moving::{ARRIVAL_FILE, Move, Stage};
 use nico_server::transfer::{self, Host};
-use nico_ssh::Session;
+use nico_ssh::{Session, quote};
 use nico_terminal::text::printable;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
+use super::unit::{self, Needs, UNIT, Unit};
 use super::{Arguments, Credentials, POLL_INTERVAL, read_state, remark_once};
 use crate::connection::Management;
 use crate::output::Screen;
+use crate::server::flags::Sorted;
 use crate::server::names;
 
 /// The data directory of the NixOS module.
 pub(super) const DATA: &str = "/var/lib/nico/server";
-const UNIT: &str = "nico-server.service";
+/// The place for the age key on a node, unless the module names another.
+const AGE_KEY_FILE: &str = "/etc/nico/age.key";
 
 const START_TIMEOUT: Duration = Duration::from_mins(2);
+const COPY_TIMEOUT: Duration = Duration::from_mins(1);
 /// Each poll logs in to the node.
 const DEPLOYMENT_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -41,7 +47,7 @@ pub(super) struct Node {
 }
 
 impl Node {
-    /// Gives the machine the server's unit, unless it has it.
+    /// Gives the machine a unit with the commit and the flags of the running server, unless it has one.
     pub(super) async fn prepare(
         arguments: &Arguments,
         source: &Management,
@@ -63,12 +69,47 @@ impl Node {
             format!("cannot move the server to {name}: it is not a node that stays in a cluster")
         })?;
         super::ensure_remote_repositories(&source.client).await?;
-        let mut commit = None;
-        if port(source, name).await?.is_none() {
-            super::cancel(&source.client).await?;
-            commit = Some(deploy(arguments, name).await?);
+        let launch = super::launch(source).await?;
+        let Sorted {
+            moving,
+            staying,
+            is_encrypted,
+        } = Sorted::of(&launch.flags);
+        let is_chosen = arguments
+            .nico
+            .as_deref()
+            .is_some_and(server_module::is_pinned);
+        let needs = Needs {
+            commit: (!is_chosen).then(|| launch.commit.clone()),
+            flags: moving,
+            is_encrypted,
+        };
+        let unit = read_unit(source, name).await?;
+        let key = match is_encrypted {
+            true => Some(find_key(arguments, source, name, unit.as_ref()).await?),
+            false => None,
+        };
+        if !staying.is_empty() {
+            Screen::remark(&format!(
+                "These flags name something of the old host, and do not move: {}.",
+                staying.join(", ")
+            ));
         }
-        let port = await_unit(source, &cluster.name_any(), name, commit).await?;
+        let mut commit = None;
+        if unit.is_none_or(|it| it.lacks(&needs).is_some()) {
+            let has_netboot = needs.flags.iter().any(|it| it.0 == "netboot");
+            ensure!(
+                !has_netboot || machine.spec.ip_address.is_some(),
+                "cannot move network boot to {name}: give the Machine an ipAddress, by which the server finds its interface"
+            );
+            let settings = Settings {
+                machine: name,
+                flags: &needs.flags,
+                age_key_file: key.as_deref(),
+            };
+            commit = Some(deploy(arguments, source, &settings, &launch).await?);
+        }
+        let port = await_unit(source, &cluster.name_any(), name, &needs, commit).await?;
         Ok(Self {
             name: name.to_owned(),
             url: names::url(machine.address().unwrap_or_default(), port),
@@ -153,6 +194,22 @@ impl Node {
         }
     }
 
+    /// Waits until the new server has copied its backups to other nodes, if there are any.
+    pub(super) async fn await_copies(&self, machines: &[Machine], target: &Client) {
+        let copied = async {
+            while ServerStatus::fetch(target).await.has_local_backups {
+                sleep(POLL_INTERVAL).await;
+            }
+        };
+        if !copies::holders(&self.machine, machines).is_empty()
+            && timeout(COPY_TIMEOUT, copied).await.is_err()
+        {
+            Screen::remark(
+                "The first copy of the backups is not finished yet; check it with `nico status`.",
+            );
+        }
+    }
+
     /// Says where the server and its backups are now.
     pub(super) fn conclusion(&self, machines: &[Machine], credentials: &Credentials) -> String {
         let holders = copies::holders(&self.machine, machines);
@@ -187,9 +244,49 @@ pub(super) async fn abandon(session: &Session) -> std::io::Result<()> {
     transfer::run(session, &script).await.map(drop)
 }
 
+/// Returns the path of the age key on the node. NICO does not copy the key, because only the user knows where it is safe.
+async fn find_key(
+    arguments: &Arguments,
+    source: &Management,
+    name: &str,
+    unit: Option<&Unit>,
+) -> anyhow::Result<String> {
+    let of_unit = unit
+        .and_then(|it| it.value("age-key-file"))
+        .map(str::to_owned);
+    let file = of_unit.or_else(|| server_module::age_key_file(&arguments.flake));
+    let file = file.unwrap_or(AGE_KEY_FILE.to_owned());
+    let found = run(
+        source,
+        name,
+        &format!("[ ! -s {} ] || echo found", quote(&file)),
+    )
+    .await?;
+    ensure!(
+        found.lines().last() == Some("found"),
+        "the data directory is encrypted, and {name} lacks its age key; copy the key to {file} there, readable only by root, and \
+         run this command again"
+    );
+    Ok(file)
+}
+
 /// Commits the module, and returns that commit.
-async fn deploy(arguments: &Arguments, name: &str) -> anyhow::Result<String> {
-    let commit = server_module::enable(&arguments.flake, name, &arguments.nico).await?;
+async fn deploy(
+    arguments: &Arguments,
+    source: &Management,
+    settings: &Settings<'_>,
+    launch: &Launch,
+) -> anyhow::Result<String> {
+    let (name, nico) = (
+        settings.machine,
+        Source {
+            repository: arguments.nico.as_deref(),
+            commit: &launch.commit,
+        },
+    );
+    let commit = server_module::enable(&arguments.flake, settings, &nico).await?;
+    // A server that an interrupted move has paused would not deploy the commit.
+    super::cancel(&source.client).await?;
     Screen::remark(&format!("Commit {commit:.7} lets {name} run the server."));
     match arguments.push {
         true => server_module::push(&arguments.flake).await?,
@@ -201,18 +298,32 @@ async fn deploy(arguments: &Arguments, name: &str) -> anyhow::Result<String> {
     Ok(commit)
 }
 
-/// Waits until the node has the unit and its update has ended. Returns the server's port.
+/// Waits until the node has a unit with these `needs`, and its update has ended. Returns the server's port.
 async fn await_unit(
     source: &Management,
     cluster: &str,
     name: &str,
+    needs: &Needs,
     commit: Option<String>,
 ) -> anyhow::Result<u16> {
-    let mut shown = String::new();
+    let (mut shown, mut is_deployed) = (String::new(), false);
     loop {
         // The unit is read first, so that the objects below already show the update that installed it.
         // Errors are ignored, because the node may be rebooting.
-        let port = port(source, name).await.ok().flatten();
+        let unit = read_unit(source, name).await.ok();
+        let lacking = unit.as_ref().and_then(|unit| match unit {
+            Some(unit) => unit.lacks(needs),
+            None => Some(UNIT.to_owned()),
+        });
+        if let Some(lacking) = lacking.as_ref().filter(|_| is_deployed) {
+            bail!(
+                "the commit is deployed, but the server on {name} lacks {lacking}; check `services.nico-server` in the flake"
+            );
+        }
+        let port = unit
+            .flatten()
+            .filter(|_| lacking.is_none())
+            .map(|it| it.port());
         let configurations = source
             .api::<NixosConfiguration>()
             .list(&ListParams::default())
@@ -230,6 +341,11 @@ async fn await_unit(
         if let Some(port) = port.filter(|_| has_ended || is_paused) {
             return Ok(port);
         }
+        is_deployed = has_ended
+            && status
+                .revision
+                .iter()
+                .any(|it| Some(&it.commit) == commit.as_ref());
         let is_ours = (status.rollout.iter())
             .any(|it| commit.iter().all(|commit| it.target_commit == *commit));
         ensure!(
@@ -255,31 +371,21 @@ fn reports_update(status: &KubernetesClusterStatus, name: &str) -> bool {
     condition::is_true(&status.conditions, ROLLING_OUT) && in_progress.any(|it| it == name)
 }
 
-/// The port of the server's unit; `None` if the node has no such unit.
-async fn port(source: &Management, name: &str) -> anyhow::Result<Option<u16>> {
-    let session = source.fleet().await?.session(name).await?;
-    let unit = transfer::run(
-        &session,
-        &format!("systemctl show --property ExecStart --property Environment {UNIT}"),
-    )
-    .await?;
-    session.close().await;
+/// Returns `None` if the node has no unit for the server.
+async fn read_unit(source: &Management, name: &str) -> anyhow::Result<Option<Unit>> {
+    let unit = Unit::parse(&run(source, name, &unit::script()).await?);
     ensure!(
-        !unit.contains("--data") && !unit.contains("NICO_DATA="),
+        !unit.as_ref().is_some_and(|it| it.has_other_data_directory),
         "cannot move the server to {name}: {UNIT} there does not use the data directory {DATA}"
     );
-    Ok(port_in(&unit))
+    Ok(unit)
 }
 
-fn port_in(unit: &str) -> Option<u16> {
-    let (_, arguments) = unit.split_once("argv[]=")?;
-    let mut words = arguments
-        .split([' ', '='])
-        .skip_while(|it| *it != "--listen");
-    let port = words
-        .nth(1)
-        .and_then(|it| it.rsplit(':').next()?.parse().ok());
-    Some(port.unwrap_or(names::DEFAULT_PORT))
+async fn run(source: &Management, name: &str, script: &str) -> anyhow::Result<String> {
+    let session = source.fleet().await?.session(name).await?;
+    let output = transfer::run(&session, script).await?;
+    session.close().await;
+    Ok(output)
 }
 
 #[cfg(test)]
@@ -308,27 +414,6 @@ mod tests {
             });
             let status = serde_json::from_value(status).unwrap();
             assert_eq!(reports_update(&status, "cp-01"), expected, "{status:?}");
-        }
-    }
-
-    #[test]
-    fn the_port_is_that_of_the_units_command() {
-        for (unit, expected) in [
-            ("Environment=", None),
-            (
-                "ExecStart={ path=/nico ; argv[]=/nico server --listen=0.0.0.0:6483 ; pid=0 }",
-                Some(6483),
-            ),
-            (
-                "ExecStart={ path=/nico ; argv[]=/nico server --listen [::]:7000 ; pid=0 }",
-                Some(7000),
-            ),
-            (
-                "ExecStart={ path=/nico ; argv[]=/nico server ; pid=0 }",
-                Some(6443),
-            ),
-        ] {
-            assert_eq!(port_in(unit), expected, "{unit}");
         }
     }
 }

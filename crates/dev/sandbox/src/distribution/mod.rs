@@ -24,6 +24,7 @@ pub(crate) const NIXPKGS: &[(&str, &str)] = files!["../tutorial/inputs/":
     "nixpkgs/nixos/modules/installer/scan/not-detected.nix",
     "nixpkgs/nixos/modules/options.nix",
     "nixpkgs/nixos/modules/profiles/qemu-guest.nix",
+    "nixpkgs/nixos/modules/removed.nix",
 ];
 
 const MODULES: &[(&str, &str)] = files!["../../../../../examples/flake/":

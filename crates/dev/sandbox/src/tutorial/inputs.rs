@@ -15,10 +15,15 @@ const FILES: &[(&str, &str)] = &[
     ("disko.nix", include_str!("inputs/disko.nix")),
     ("flake.nix", include_str!("inputs/flake.nix")),
     (
-        "nico-server.nix",
+        "examples/flake/modules/supported.nix",
+        include_str!("../../../../../examples/flake/modules/supported.nix"),
+    ),
+    (
+        "packaging/nix/module.nix",
         include_str!("../../../../../packaging/nix/module.nix"),
     ),
     ("services.nix", include_str!("inputs/services.nix")),
+    ("unapplied.nix", include_str!("inputs/unapplied.nix")),
 ];
 
 /// Adds the sandbox's flake from the directory `$0`, and commits.
@@ -30,6 +35,13 @@ git -c user.name=sandbox -c user.email=sandbox@localhost commit --quiet --messag
 /// Returns the flake reference of the inputs in a sandbox's directory.
 pub(super) fn reference(sandbox: &Path) -> String {
     format!("git+file://{}/inputs?ref=main", sandbox.display())
+}
+
+/// Returns that reference with its commit. The inputs are not the commit of NICO that `nico server move` would look for.
+pub(super) fn pinned_reference(sandbox: &Path) -> Result<String, StateError> {
+    let file = sandbox.join("inputs/.git/refs/heads/main");
+    let commit = fs::read_to_string(&file).map_err(file_error("read", &file))?;
+    Ok(format!("{}&rev={}", reference(sandbox), commit.trim()))
 }
 
 /// Creates the Git repository that [`reference()`] names.

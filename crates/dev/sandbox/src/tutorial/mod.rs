@@ -14,7 +14,7 @@ use crate::host::{Host, HostError, Init};
 use crate::kubeadm::Kubeadm;
 use crate::network::Addresses;
 use crate::sandbox::{FIVE_HOSTS, Sandbox, SandboxError};
-pub use shell::{ShellError, open_shell, run, run_with};
+pub use shell::{ShellError, open_shell, run};
 
 /// The URL of the tutorial's Git repository.
 pub const REPOSITORY: &str = "git@git.example:clusters.git";
@@ -47,6 +47,17 @@ printf '#!/bin/sh\necho restrict "$@"\n' >/etc/ssh/deploy-keys
 chmod 755 /etc/ssh/deploy-keys
 printf 'AuthorizedKeysCommand /etc/ssh/deploy-keys %%t %%k\nAuthorizedKeysCommandUser root\n' >>/etc/ssh/sshd_config"#;
 
+/// The Kubernetes programs that the hosts have.
+#[derive(Clone, Debug)]
+pub enum Programs {
+    /// The simulations of k3s, RKE2 and k0s.
+    Simulated,
+    /// Real Kubernetes, for `nico init --distribution kubeadm`.
+    Kubeadm(Kubeadm),
+    /// A real release in place of its simulation.
+    Release(Release),
+}
+
 /// A sandbox for the tutorial. Everything is removed when it is dropped.
 #[derive(Debug)]
 pub struct Tutorial {
@@ -59,47 +70,22 @@ impl Tutorial {
     /// Starts the Git server and `hosts`, which run NixOS and accept the SSH key of the workstation's user.
     /// `nico server` is not started, because that is a step of the tutorial.
     ///
-    /// # Errors
-    /// If a part cannot be created. The others are removed.
-    pub fn create(nico: &Path, hosts: &[(&str, u8)]) -> Result<Self, SandboxError> {
-        Self::create_with(nico, hosts, None)
-    }
-
-    /// Like [`Self::create`]. With a `release`, the flake of `nico init` runs that instead of a simulation.
+    /// The flake of `nico init` runs `programs`, if they are those of its distribution.
     ///
     /// # Errors
     /// If a part cannot be created. The others are removed.
-    pub fn create_with(
+    pub fn create(
         nico: &Path,
         hosts: &[(&str, u8)],
-        release: Option<&Release>,
+        programs: &Programs,
     ) -> Result<Self, SandboxError> {
         let mut sandbox = Sandbox::create_with(nico, Addresses::Isolated)?;
-        if let Some(release) = release {
-            release.install(&mut sandbox)?;
+        let mut release = None;
+        match programs {
+            Programs::Simulated => {}
+            Programs::Kubeadm(kubeadm) => kubeadm.install(&mut sandbox)?,
+            Programs::Release(real) => release.insert(real).install(&mut sandbox)?,
         }
-        Self::in_sandbox(sandbox, hosts, release)
-    }
-
-    /// Like [`Self::create`], for the flake of `nico init --distribution kubeadm`.
-    ///
-    /// # Errors
-    /// If a part cannot be created. The others are removed.
-    pub fn create_with_kubeadm(
-        nico: &Path,
-        hosts: &[(&str, u8)],
-        kubeadm: &Kubeadm,
-    ) -> Result<Self, SandboxError> {
-        let mut sandbox = Sandbox::create_with(nico, Addresses::Isolated)?;
-        kubeadm.install(&mut sandbox)?;
-        Self::in_sandbox(sandbox, hosts, None)
-    }
-
-    fn in_sandbox(
-        mut sandbox: Sandbox,
-        hosts: &[(&str, u8)],
-        release: Option<&Release>,
-    ) -> Result<Self, SandboxError> {
         sandbox.add_hosts(&[hosts, &[(GIT_SERVER, 3)]].concat())?;
         let mut git_server = sandbox.take_last_host().expect("a host was added");
         prepare(&git_server, SERVE_GIT)?;

@@ -8,8 +8,7 @@ use nico_runtime::shutdown::{self, SecondSignal};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::block_in_place;
 
-use super::{HOSTS, PROGRAMS, REPOSITORY, Tutorial, workstation};
-use crate::distribution::Release;
+use super::{HOSTS, PROGRAMS, Programs, REPOSITORY, Tutorial, workstation};
 use crate::sandbox::SandboxError;
 use crate::state::{self, StateError};
 use crate::tools::{self, MissingTools};
@@ -41,23 +40,15 @@ pub enum ShellError {
 ///
 /// # Errors
 /// If the sandbox cannot be created or removed.
-pub async fn run(nico: &Path) -> Result<(), ShellError> {
-    run_with(nico, None).await
-}
-
-/// Like [`run`], with a real release for the machines.
-///
-/// # Errors
-/// If the sandbox cannot be created or removed.
-pub async fn run_with(nico: &Path, release: Option<&Release>) -> Result<(), ShellError> {
+pub async fn run(nico: &Path, programs: &Programs) -> Result<(), ShellError> {
     tools::check(&[tools::FOR_CLUSTERS, PROGRAMS].concat())?;
     let stop = shutdown::on_signal(SecondSignal::ChangesNothing)?;
     let mut terminal_closed = signal(SignalKind::hangup())?;
     say("Starting the sandbox...");
-    let tutorial = block_in_place(|| Tutorial::create_with(nico, HOSTS, release))?;
+    let tutorial = block_in_place(|| Tutorial::create(nico, HOSTS, programs))?;
     block_in_place(|| tutorial.boot_from_network()).map_err(SandboxError::from)?;
     if !stop.is_cancelled() {
-        say(&greeting(&tutorial));
+        say(&greeting(&tutorial, programs));
         let mut shell = tokio::process::Command::from(tutorial.on_workstation()?);
         let mut shell = shell.arg("bash").spawn()?;
         tokio::select! {
@@ -86,7 +77,15 @@ pub fn open_shell(id: Option<&str>) -> Result<(), ShellError> {
     }
 }
 
-fn greeting(tutorial: &Tutorial) -> String {
+fn greeting(tutorial: &Tutorial, programs: &Programs) -> String {
+    let kubernetes = match programs {
+        Programs::Simulated => "simulated, without Pods".to_owned(),
+        Programs::Kubeadm(_) => "real; pass `--distribution kubeadm` to `nico init`".to_owned(),
+        Programs::Release(real) => format!(
+            "real; pass `--distribution {}` to `nico init`",
+            real.distribution()
+        ),
+    };
     let sandbox = tutorial.sandbox();
     let addresses = Vec::from_iter(sandbox.hosts().iter().map(|it| it.address().to_string()));
     format!(
@@ -94,6 +93,7 @@ fn greeting(tutorial: &Tutorial) -> String {
 This shell is the workstation of the tutorial \"Create your first cluster\".
 
   Machines:          {}
+  Kubernetes:        {kubernetes}
   Git repository:    {REPOSITORY} (empty; accepts any deploy key)
   Another terminal:  sudo nico sandbox shell {}
 

@@ -115,7 +115,7 @@ pub(super) fn command(id: &str) -> Result<Command, StateError> {
         )
         .env("NICO_IPXE", directory.join("workstation/ipxe"))
         .env("NICO_INIT_NIXPKGS", inputs::reference(&directory))
-        .env("NICO_INIT_NICO", inputs::reference(&directory))
+        .env("NICO_INIT_NICO", inputs::pinned_reference(&directory)?)
         .env("NICO_INIT_DISKO", inputs::reference(&directory));
     Ok(command)
 }

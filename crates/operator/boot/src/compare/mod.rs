@@ -1,7 +1,7 @@
 //! Compares a system with the host that is to boot it.
 //!
-//! A refusal blocks a rollout, so a problem is [`Unbootable`](crate::Severity::Unbootable) only if the facts prove it.
-//! Anything that an unusual but working configuration could explain is a warning.
+//! A refusal blocks a rollout, so a problem is [`Unbootable`](crate::Severity::Unbootable) only if the facts prove it,
+//! or if a setting cannot be read. Anything that an unusual but working configuration could explain is a warning.
 
 mod devices;
 mod file_systems;
@@ -16,8 +16,15 @@ use crate::settings;
 /// Returns the problems that a host would have with a system. There are none for an installer, a container or another
 /// distribution, whose current state says nothing about the next boot.
 pub fn compare(facts: &Facts, declared: &Declared) -> Vec<Problem> {
-    if !facts.is_installed || declared.has_initrd != Some(true) {
+    if !facts.is_installed {
         return Vec::new();
+    }
+    if declared.has_initrd != Some(true) {
+        return declared
+            .unreadable
+            .iter()
+            .map(|it| unreadable(it))
+            .collect();
     }
     let mut all = file_systems::check(facts, declared);
     all.extend(esp(facts, declared));
@@ -35,6 +42,12 @@ pub fn compare(facts: &Facts, declared: &Declared) -> Vec<Problem> {
         }
     }
     problems
+}
+
+fn unreadable(option: &str) -> Problem {
+    let message =
+        format!("{option} fails to evaluate, so NICO cannot tell whether the system boots");
+    Problem::warning(Kind::Unreadable, message, format!("{option} = <a value>;")).proven_if(true)
 }
 
 fn esp(facts: &Facts, declared: &Declared) -> Option<Problem> {

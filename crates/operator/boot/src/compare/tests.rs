@@ -93,6 +93,21 @@ fn nothing_is_refused_for_an_installer_for_partial_output_or_for_an_unknown_syst
 }
 
 #[test]
+fn a_system_whose_settings_cannot_be_read_is_refused() {
+    for result in [
+        json!({"unreadable": ["boot.swraid.enable"]}),
+        json!({"hasInitrd": true, "lvm": "yes"}),
+        Value::Null,
+    ] {
+        let refused = refusal(&compare(&Facts::parse(LUKS), &Declared::read(&result)));
+        assert!(
+            refused.is_some_and(|it| it.contains("fails to evaluate")),
+            "{result}"
+        );
+    }
+}
+
+#[test]
 fn a_luks_volume_must_be_opened_by_any_of_its_paths_or_by_hand() {
     let other = "/dev/disk/by-partlabel/b-nvme0n1";
     check(&[

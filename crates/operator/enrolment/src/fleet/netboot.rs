@@ -147,8 +147,8 @@ impl Fleet {
         }
         map.as_ref().map(Service::of).ok_or_else(|| {
             Error::Refused(format!(
-                "network boot is off for the namespace {}; start `nico server` with --netboot INTERFACE, or set \
-                 netboot.interface in the operator's chart",
+                "network boot is off for the namespace {}; start `nico server` with --netboot INTERFACE (on a node, in \
+                 services.nico-server.extraArgs), or set netboot.interface in the operator's chart",
                 self.namespace
             ))
         })

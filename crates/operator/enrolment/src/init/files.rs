@@ -162,7 +162,7 @@ fn add_first_files(
     notes.extend(release.and_then(|it| Some(format!("TO DO: {}", it.warning(Timestamp::now())?))));
 }
 
-/// Lets the controllers of a new k0s flake run Pods, which a cluster without workers needs. Returns a note if it did.
+/// Lets the controllers of a new k0s flake keep their Pods when the cluster gets its first worker. Returns a note if it did.
 pub(super) fn run_pods_on_controllers(directory: &Path, files: &mut Files) -> Option<String> {
     const MODULE: &str = "modules/k0s.nix";
     let text = (files.get_mut(MODULE)).filter(|_| !directory.join(MODULE).exists())?;

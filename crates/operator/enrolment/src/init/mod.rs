@@ -11,11 +11,12 @@ mod machines;
 mod manifests;
 mod repository;
 mod roles;
-#[doc(hidden)]
 pub mod server_module;
 mod target;
 mod template;
 mod upgrade;
+#[cfg(test)]
+mod variants;
 
 use std::path::Path;
 
@@ -111,16 +112,31 @@ pub fn file_url(directory: &Path) -> String {
     url.replace('%', "%25").replace(' ', "%20")
 }
 
+/// Fails if `directory` has a flake that would not import the generated files.
+fn refuse_own_flake(directory: &Path) -> Result<(), Error> {
+    if !directory.join("flake.nix").exists() || Upgrade::of(directory)?.is_some() {
+        return Ok(());
+    }
+    Err(Error::Refused(format!(
+        "{} has a flake of your own, and `nico init` writes a new one; to let NICO manage the cluster that your flake runs, use \
+         `nico adopt`; for a new cluster, name an empty directory",
+        directory.display()
+    )))
+}
+
 /// Writes the files that are missing in `directory`, adds new machines to its manifests, and stores the Git
 /// credentials. If the repository has no commits yet, also commits.
 ///
 /// # Errors
-/// If no accepted and inspected machine is available, a host cannot be surveyed, the credentials do not fit the URL,
+/// If the directory has a flake of the user's own, no accepted and inspected machine is available, a host cannot be surveyed, the credentials do not fit the URL,
 /// the distribution or the endpoint cannot be used, a manifest is invalid, or a file cannot be written.
 pub async fn create(fleet: &Fleet, directory: &Path, options: &Options) -> Result<Outcome, Error> {
     let (mut notes, mut repository) = (Vec::new(), Repository::open(directory).await);
-    let distribution = distribution_of(directory, options.distribution.as_ref())?;
     let mut manifests = Manifests::read(directory)?;
+    if manifests.clusters()?.is_empty() {
+        refuse_own_flake(directory)?;
+    }
+    let distribution = distribution_of(directory, options.distribution.as_ref())?;
     let target = Target::choose(
         &manifests,
         directory,
@@ -128,6 +144,13 @@ pub async fn create(fleet: &Fleet, directory: &Path, options: &Options) -> Resul
         fleet.namespace(),
         &mut notes,
     )?;
+    if target.existing.is_none() && repository.is_subdirectory() {
+        return Err(Error::Refused(format!(
+            "cannot add the cluster {}: {} is not the top of its Git repository; write its manifest, with configurationSubdir",
+            target.name,
+            directory.display()
+        )));
+    }
     credentials::check_url(&target.url).await?;
     if options.login.is_some() && target.credentials.is_none() {
         credentials::check_unused(fleet, &target.secret(), &target.url).await?;

@@ -41,10 +41,18 @@ impl Repository {
     /// Inspects `directory` without changing it.
     pub(super) async fn open(directory: &Path) -> Self {
         let head = ["rev-parse", "--verify", "HEAD"];
+        let tracked = ["ls-files", "--error-unmatch", "flake.nix"];
+        // A repository further up, such as one for a home directory, counts only if it has the flake.
+        let exists = directory.join(".git").exists() || git(directory, &tracked).await.is_ok();
         Self {
             directory: directory.to_owned(),
-            has_commits: directory.join(".git").exists() && git(directory, &head).await.is_ok(),
+            has_commits: exists && git(directory, &head).await.is_ok(),
         }
+    }
+
+    /// Whether the directory is below the top of the repository.
+    pub(super) fn is_subdirectory(&self) -> bool {
+        self.has_commits && !self.directory.join(".git").exists()
     }
 
     pub(super) fn has_commits(&self) -> bool {

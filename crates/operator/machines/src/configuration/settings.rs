@@ -82,7 +82,7 @@ impl Default for Settings {
 
 /// The `nixos-anywhere` that NICO's own Nix package includes. It is pinned, because it gets root access to hosts.
 const INSTALLER_PACKAGE: &str =
-    "github:NixOS/nixpkgs/cf9d2fb3e50fa1cd5114c47505ea9177f7ff5f49#nixos-anywhere";
+    "github:NixOS/nixpkgs/a70507a5bf7d2cf17e49402ec3da4471a4d2867d#nixos-anywhere";
 
 /// Upper limit for the evaluation timeout, regardless of the apply timeout.
 const MAX_EVALUATION_TIMEOUT: Duration = Duration::from_secs(1200);

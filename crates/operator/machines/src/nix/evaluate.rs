@@ -7,7 +7,6 @@ use nico_api::names::{FlakeAttribute, StorePath};
 use nico_boot::Declared;
 use nico_evaluation::{Error, Flake, Request};
 use nico_process::{Command, Redactor};
-use serde::Deserialize;
 
 use super::anywhere::layout::{self, Layout};
 use super::error::NixError;
@@ -15,13 +14,10 @@ use super::inputs::InputAccess;
 use super::local::{Nix, store_path, unexpected};
 use super::sources::Tree;
 
-/// The Nix function that reads the settings of a system that are checked against its host. An
-/// option that the system itself does not need may throw, which must not prevent its deployment.
+/// The Nix function that reads the settings of a system that are checked against its host.
 static DETAILS: LazyLock<String> = LazyLock::new(|| {
     format!(
-        "name: system:\nlet boot = (\n{}\n) system.config; in {{\n\
-         boot = if (builtins.tryEval (builtins.deepSeq boot true)).success then boot else null;\n\
-         installation = (\n{}\n) system;\n}}",
+        "name: system: {{\nboot = (\n{}\n) system.config;\ninstallation = (\n{}\n) system;\n}}",
         nico_boot::DECLARED,
         layout::FUNCTION
     )
@@ -71,15 +67,11 @@ impl Nix {
         if disk_layout && evaluated.disk_layout.is_none() {
             return Err(NixError::NoDiskLayout { output });
         }
-        let boot = Declared::deserialize(&evaluated.details["boot"]).unwrap_or_else(|error| {
-            tracing::warn!(output, %error, "cannot read the boot settings; they are not checked");
-            Declared::default()
-        });
         let parse = |path: &str| store_path("eval", path.as_bytes());
         Ok(Evaluated {
             derivation: parse(&evaluated.derivation)?,
             disk_layout: evaluated.disk_layout.as_deref().map(parse).transpose()?,
-            boot,
+            boot: Declared::read(&evaluated.details["boot"]),
             installation: Layout::read(&evaluated.details["installation"]),
         })
     }

@@ -8,7 +8,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::protocol::{
-    Created, KUBECONFIGS, LOGINS, NewKubeconfig, NewLink, NewRevocation, REVOCATIONS, Revocation,
+    Created, KUBECONFIGS, LAUNCH, LOGINS, Launch, NewKubeconfig, NewLink, NewRevocation,
+    REVOCATIONS, Revocation,
 };
 use crate::error::Error;
 use crate::kubeconfigs::Issued;
@@ -57,6 +58,11 @@ impl AccessClient {
         let name = name.to_owned();
         let new = NewRevocation { name, cascade };
         self.send(Method::POST, REVOCATIONS, Some(new)).await
+    }
+
+    /// Reads how the server was started.
+    pub async fn launch(&self) -> Result<Launch, Error> {
+        self.send(Method::GET, LAUNCH, None::<()>).await
     }
 
     /// Creates a single-use login link for the web UI.

@@ -19,7 +19,7 @@ use tracing::info;
 
 use super::caller::{Caller, Failure};
 use super::gate::MASTERS;
-use super::protocol::{Created, NewKubeconfig, NewLink, NewRevocation, Revocation};
+use super::protocol::{Created, Launch, NewKubeconfig, NewLink, NewRevocation, Revocation};
 use crate::audit::TARGET;
 use crate::backup::sha256;
 use crate::data_directory::DataDirectory;
@@ -44,6 +44,7 @@ pub(crate) struct Manager {
     pub(crate) sessions: Arc<Sessions>,
     pub(crate) monitor: Arc<Monitor>,
     pub(crate) issuer: Issuer,
+    pub(crate) launch: Launch,
     /// The URL for other hosts, and the one for this host.
     pub(crate) url: String,
     pub(crate) local_url: String,

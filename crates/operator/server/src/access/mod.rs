@@ -14,7 +14,7 @@ mod routes;
 
 pub use crate::kubeconfigs::{Issued, State};
 pub use client::AccessClient;
-pub use protocol::{Created, Revocation};
+pub use protocol::{Created, Launch, Revocation};
 
 pub(crate) use caller::Caller;
 pub(crate) use gate::{Gate, VIEWERS};

@@ -11,6 +11,17 @@ pub(super) const KUBECONFIGS: &str = "/nico/kubeconfigs";
 pub(super) const REVOCATIONS: &str = "/nico/revocations";
 /// `POST` takes a [`NewLink`] and returns the link. `DELETE` revokes all links and sessions.
 pub(super) const LOGINS: &str = "/nico/logins";
+/// `GET` returns the [`Launch`].
+pub(super) const LAUNCH: &str = "/nico/launch";
+
+/// The build of a server and the flags with which it was started, which a move repeats on another host.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Launch {
+    /// The Git commit of the binary, or `unknown`.
+    pub commit: String,
+    /// The long name and the value of each flag that was given, as an argument or in the environment.
+    pub flags: Vec<(String, String)>,
+}
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct NewKubeconfig {

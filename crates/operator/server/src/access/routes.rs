@@ -14,7 +14,8 @@ use nico_runtime::telemetry;
 use super::caller::{Caller, Failure};
 use super::manager::Manager;
 use super::protocol::{
-    Created, KUBECONFIGS, LOGINS, NewKubeconfig, NewLink, NewRevocation, REVOCATIONS, Revocation,
+    Created, KUBECONFIGS, LAUNCH, LOGINS, Launch, NewKubeconfig, NewLink, NewRevocation,
+    REVOCATIONS, Revocation,
 };
 use crate::kubeconfigs::Issued;
 
@@ -24,6 +25,7 @@ pub(crate) fn router(manager: Arc<Manager>) -> Router {
     Router::new()
         .route(server_status::PATH, get(status))
         .route(telemetry::LOG_PATH, get(log))
+        .route(LAUNCH, get(launch))
         .route(KUBECONFIGS, get(list).post(create))
         .route(REVOCATIONS, post(revoke))
         .route(LOGINS, post(link).delete(log_out))
@@ -51,6 +53,11 @@ async fn status(State(manager): Shared, _: Caller) -> Json<ServerStatus> {
 
 async fn log(caller: Caller) -> Result<String, Failure> {
     caller.require_admin().map(|()| telemetry::recent())
+}
+
+async fn launch(State(manager): Shared, caller: Caller) -> Result<Json<Launch>, Failure> {
+    caller.require_admin()?;
+    Ok(Json(manager.launch.clone()))
 }
 
 async fn list(State(manager): Shared, caller: Caller) -> Result<Json<Vec<Issued>>, Failure> {

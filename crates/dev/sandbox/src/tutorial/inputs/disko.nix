@@ -16,6 +16,17 @@ let
       default = [ "defaults" ];
     };
   };
+  # luks.nix
+  luks = submodule {
+    type = of (types.enum [ "luks" ]);
+    name = of types.str;
+    passwordFile = of types.path;
+    extraFormatArgs = of (types.listOf types.str);
+    settings = of (types.attrsOf types.anything);
+    postCreateHook = of types.lines;
+    content = of filesystem;
+  };
+  isLuks = content: content.type or null == "luks";
   # gpt.nix
   partition = submodule {
     type = mkOption {
@@ -24,7 +35,7 @@ let
     };
     size = of (types.strMatching "100%|[0-9]+[KMGTP]?");
     content = mkOption {
-      type = types.nullOr filesystem;
+      type = types.nullOr (types.either (luks // { check = isLuks; }) filesystem);
       default = null;
     };
   };
@@ -45,20 +56,29 @@ let
   inherit (config.disko.devices.disk) main;
   inherit (main.content) partitions;
   names = builtins.filter (name: partitions.${name}.content != null) (builtins.attrNames partitions);
+  byPartition =
+    settings:
+    lib.mkMerge (map (name: settings "/dev/disk/by-partlabel/disk-${main.name}-${name}" partitions.${name}.content) names);
   isBios = name: partitions.${name}.type == "EF02";
 in
 {
   options.disko.devices.disk = of (types.attrsOf disk);
 
-  config.fileSystems = builtins.listToAttrs (
-    map (name: {
-      name = partitions.${name}.content.mountpoint;
-      value = {
-        device = "/dev/disk/by-partlabel/disk-${main.name}-${name}";
-        fsType = partitions.${name}.content.format;
-        options = partitions.${name}.content.mountOptions;
+  config.fileSystems = byPartition (
+    device: outer:
+    let
+      content = if isLuks outer then outer.content else outer;
+    in
+    {
+      ${content.mountpoint} = {
+        device = if isLuks outer then "/dev/mapper/${outer.name}" else device;
+        fsType = content.format;
+        options = content.mountOptions;
       };
-    }) names
+    }
+  );
+  config.boot.initrd.luks.devices = byPartition (
+    device: content: lib.optionalAttrs (isLuks content) { ${content.name} = content.settings // { inherit device; }; }
   );
   config.boot.loader.grub.devices = lib.optional (builtins.any isBios (
     builtins.attrNames partitions

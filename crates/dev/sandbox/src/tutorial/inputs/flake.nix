@@ -11,7 +11,7 @@
 
       # The sandbox has a real release of at most one distribution.
       versions = {
-        k0s = "1.35.7+k0s.0";
+        k0s = "1.36.8+k0s.0";
         k3s = "1.33.1+k3s1";
         rke2 = "1.33.1+rke2r1";
       }
@@ -19,9 +19,10 @@
       packages = builtins.mapAttrs (name: it: it versions.${name}) (import ./sandbox/package.nix { inherit platform; });
 
       toplevel =
-        specialArgs: config:
+        specialArgs: options: config:
         let
-          inherit (config.users.users.root.openssh.authorizedKeys) keyFiles;
+          inherit (config.users.users.root.openssh.authorizedKeys) keyFiles keys;
+          authorized = builtins.concatStringsSep "\n" (map builtins.readFile keyFiles ++ keys);
           parts = import ./sandbox/from-modules.nix {
             inherit config lib packages pkgs specialArgs;
           };
@@ -29,14 +30,15 @@
         import ./sandbox/system.nix { inherit platform; } {
           inherit (parts) packages;
           inherit (config.boot) kernelParams;
-          units = parts.units // import ./services.nix { inherit config lib; };
+          units = parts.units // import ./services.nix { inherit config lib platform; };
           name = config.networking.hostName;
           etc = parts.etc // {
+            "sandbox/hardware.json" = builtins.toJSON (import ./unapplied.nix { inherit config lib options; });
             ${if config.time.timeZone != null then "timezone" else null} = "${config.time.timeZone}\n";
           };
           # Like NixOS, this replaces the declared keys and leaves those in root's home directory.
           activation = ''
-            install -D -m 0444 ${builtins.head keyFiles} /etc/ssh/authorized_keys.d/root
+            install -D -m 0444 ${builtins.toFile "authorized_keys" authorized} /etc/ssh/authorized_keys.d/root
             ${parts.activation}
           '';
         };
@@ -47,7 +49,7 @@
       nixosModules.default =
         { config, ... }:
         {
-          imports = [ ./nico-server.nix ];
+          imports = [ ./packaging/nix/module.nix ];
           services.nico-server.package = { outPath = "/opt/nico"; };
           systemd.services = lib.mkIf config.services.nico-server.enable {
             nico-server.preStart = "cp -rf /var/sandbox/run/* /run";
@@ -57,18 +59,20 @@
       lib.nixosSystem =
         arguments:
         let
-          inherit (import ./nixpkgs/nixos/lib/eval-config.nix arguments) config;
-          system = toplevel arguments.specialArgs config;
+          evaluated = import ./nixpkgs/nixos/lib/eval-config.nix arguments;
+          inherit (evaluated) config;
+          system = toplevel arguments.specialArgs evaluated.options config;
           inherit (system) options;
           withSource = name: file: config.environment.etc.${name} or { } // file;
         in
         {
+          inherit (evaluated) options;
           config = config // {
             systemd = config.systemd // options.systemd;
             environment = config.environment // {
               etc = builtins.mapAttrs withSource options.environment.etc;
             };
-            system.build = {
+            system.build = config.system.build // {
               toplevel = builtins.seq config.system.build.toplevel system;
               ${if config ? disko then "diskoScript" else null} = builtins.deepSeq config.disko.devices packages.k3s;
             };

@@ -1,5 +1,9 @@
 # Turns the services that a user has added into units. Those of the generated modules come from the sandbox's from-modules.nix.
-{ lib, config }:
+{
+  lib,
+  config,
+  platform,
+}:
 let
   generated = [
     "flannel"
@@ -17,6 +21,41 @@ let
   show = value: if builtins.isBool value then builtins.toJSON value else toString value;
   line = name: value: if builtins.isList value then builtins.concatStringsSep "" (map (line name) value) else "${name}=${show value}\n";
   lines = settings: builtins.concatStringsSep "" (lib.mapAttrsToList line settings);
+
+  # The programs in /usr/bin that stand for a package. NixOS adds those of `everyUnit` to each `path`.
+  programs = {
+    bash = "bash sh";
+    curl = "curl";
+    git = "git git-receive-pack git-upload-pack";
+    git-lfs = "git-lfs";
+    gnupg = "gpg gpg-agent gpgconf";
+    nix = "nix nix-build nix-collect-garbage nix-env nix-instantiate nix-store";
+    openssh = "scp ssh ssh-add ssh-agent ssh-copy-id ssh-keygen ssh-keyscan";
+    zstd = "zstd";
+  };
+  everyUnit = ''
+    basename cat chmod chown cp cut date df dirname du echo env false head id install ln ls mkdir mktemp mv nice printf readlink rm
+    sha256sum sleep sort stat sync tail tee test timeout touch tr true uname uniq wc find xargs grep sed journalctl systemctl systemd-run
+  '';
+  pathOf =
+    name: service:
+    derivation {
+      name = "path-of-${name}";
+      system = platform;
+      builder = "/bin/sh";
+      args = [
+        "-ec"
+        "/bin/mkdir $out; for name in $names; do /bin/ln -s /usr/bin/$name $out; done"
+      ];
+      names = [
+        everyUnit
+      ]
+      ++ map (
+        package:
+        programs.${builtins.substring 33 99 (baseNameOf "${package}")}
+          or (throw "The sandbox cannot run the service ${name}, because it lacks the programs of ${package}.")
+      ) service.path;
+    };
 
   unit =
     name: service:
@@ -50,6 +89,7 @@ let
           ${lines service.unitConfig}
           [Service]
           X-RestartIfChanged=${show service.restartIfChanged}
+          ${lib.optionalString (service.path != [ ]) "Environment=PATH=${pathOf name service}"}
           ${line "Environment" (lib.mapAttrsToList (key: value: builtins.toJSON "${key}=${show value}") service.environment)}
           ${lines derived}
           ${lines service.serviceConfig}

@@ -150,7 +150,7 @@ impl Encryption {
     }
 }
 
-fn render(servers: &[Tang]) -> String {
+pub(super) fn render(servers: &[Tang]) -> String {
     let entries = servers.iter().map(|it| {
         format!(
             "\n    {{\n      url = {};\n      thp = {};\n    }}",

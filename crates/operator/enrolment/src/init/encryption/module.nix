@@ -57,7 +57,6 @@ in
     plain // { partitions = plain.partitions // { inherit root; }; }
   );
 
-  boot.initrd.systemd.enable = true;
   boot.initrd.clevisLuksAskpass = {
     enable = true;
     useTang = usesTang;

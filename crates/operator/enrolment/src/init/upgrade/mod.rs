@@ -5,6 +5,7 @@
 mod merge;
 mod origin;
 mod plan;
+mod repairs;
 #[cfg(test)]
 mod tests;
 
@@ -63,7 +64,7 @@ impl Upgrade {
         Err(Error::Refused(format!("cannot upgrade {start}: {cause}")))
     }
 
-    fn of(directory: &Path) -> Result<Option<Self>, Error> {
+    pub(super) fn of(directory: &Path) -> Result<Option<Self>, Error> {
         if !directory.join("flake.nix").exists() {
             return Ok(None);
         }
@@ -123,7 +124,7 @@ pub fn outdated(directory: &Path) -> Option<String> {
 
 #[derive(Default)]
 struct Listing {
-    /// The files that have the extension of a generated file.
+    /// The files that have the extension or the name of a generated file.
     files: Vec<PathBuf>,
     /// The subdirectories that have their own flake. Their files are not listed.
     flakes: Vec<PathBuf>,
@@ -145,7 +146,11 @@ fn list(root: &Path) -> Listing {
                 listing.flakes.push(path);
             } else if is_directory && depth < DEPTH {
                 pending.push((path, depth + 1));
-            } else if [".nix", ".sh", ".md"].iter().any(|it| name.ends_with(it)) && path.is_file() {
+            } else if [".nix", ".sh", ".md", "flake.lock", "renovate.json"]
+                .iter()
+                .any(|it| name.ends_with(it))
+                && path.is_file()
+            {
                 listing.files.push(path);
             }
         }

@@ -4,12 +4,16 @@ use similar::TextDiff;
 
 use super::merge::{has_conflict, merge};
 use super::origin::{Origin, Origins, UserFile, recognize};
+use super::repairs;
 use crate::error::Error;
 use crate::init::Distribution;
 use crate::init::template::{Files, stamped};
 
 /// Settings whose values an upgrade never changes: it must not switch the NixOS release or the format of stored data.
 const PRESERVED: [&str; 3] = ["nixpkgs.url =", "disko.url =", "system.stateVersion ="];
+
+/// The file with the version and the hashes of k0s, which an upgrade never changes either.
+const K0S_RELEASE: &str = "modules/k0s/package.nix";
 
 const DEFAULT_HOST: &str = "hosts/default.nix";
 
@@ -94,6 +98,7 @@ pub(super) fn plan(versions: &[Files], contents: &Files) -> Result<Option<Plan>,
     for (path, origin) in &origins {
         planner.visit(path, origin);
     }
+    planner.repair();
     let mut plan = planner.plan;
     if !origins.contains_key("flake.nix") && plan.changes.iter().any(|it| it.before.is_none()) {
         let advice = "TO DO: import the new modules in your flake.nix, as NICO's examples/flake/flake.nix does";
@@ -116,9 +121,21 @@ impl Planner<'_> {
         let text = |version: usize| self.versions[version - 1].get(path);
         match (text(origin.version), text(current)) {
             _ if file.stamp == Some((path, current)) && !has_conflict(&file.text) => {}
+            (Some(base), Some(_)) if path == K0S_RELEASE => self.upgrade(path, file, base, base),
             (base, Some(new)) => self.upgrade(path, file, base.map_or("", String::as_str), new),
             (Some(base), None) if *base == file.text => self.change(file.path, None),
             (_, None) => self.note(file.path, "it is no longer generated, but you edited it"),
+        }
+    }
+
+    fn repair(&mut self) {
+        let mut files = self.contents.clone();
+        let changed = self.plan.changes.iter();
+        files.extend(changed.filter_map(|it| Some((it.path.clone(), it.after.clone()?))));
+        for (path, text) in repairs::of(&files) {
+            self.plan.is_outdated = true;
+            self.plan.changes.retain(|it| it.path != path);
+            self.change(path, Some(text));
         }
     }
 

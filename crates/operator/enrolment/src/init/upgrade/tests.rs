@@ -357,3 +357,32 @@ fn the_flake_is_found_from_above_and_below_and_keeps_links_and_permissions() {
     let error = Upgrade::find(&flake).unwrap_err().to_string();
     assert!(error.contains("leave-cluster.sh"), "{error}");
 }
+
+#[test]
+fn an_encrypted_flake_loses_the_option_that_nixos_has_removed() {
+    let (mut files, module) = (current(), include_str!("../encryption/module.nix"));
+    files.insert("modules/encryption.nix".to_owned(), module.to_owned());
+    let repaired = files.clone();
+    let clevis = "  boot.initrd.clevisLuksAskpass";
+    edit(
+        &mut files,
+        "modules/encryption.nix",
+        clevis,
+        &format!("  boot.initrd.systemd.enable = true;\n{clevis}"),
+    );
+    assert!(plan_of(&files).is_outdated);
+    assert_eq!(upgraded(&files), repaired);
+}
+
+#[test]
+fn an_upgrade_keeps_the_version_of_k0s() {
+    let earlier = "k0s".parse::<Distribution>().unwrap().select(&VERSIONS[20]);
+    let files = Files::from_iter(
+        earlier
+            .iter()
+            .map(|(path, text)| (path.clone(), stamped(text, path, 21))),
+    );
+    let package = "modules/k0s/package.nix";
+    assert_ne!(earlier[package], VERSIONS.last().unwrap()[package]);
+    assert!(upgraded(&files)[package].starts_with(&earlier[package]));
+}

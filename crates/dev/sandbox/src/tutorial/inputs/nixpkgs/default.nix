@@ -11,6 +11,7 @@ let
   };
   names = [
     "bash"
+    "clevis"
     "cni-plugin-flannel"
     "cni-plugins"
     "conntrack-tools"
@@ -29,7 +30,6 @@ let
     "keepalived"
     "kmod"
     "nix"
-    "nixos-anywhere"
     "openssh"
     "procps"
     "rke2"

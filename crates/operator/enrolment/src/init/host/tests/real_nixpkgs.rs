@@ -64,6 +64,15 @@ fn evaluate(module: &str, hardware: &str, whole: bool) -> Result<Declared, Strin
     }
 }
 
+/// Selects the scripted initrd, if this NixOS still has it.
+const SCRIPTED: &str = "{ options, ... }: { config = import ../modules/supported.nix options { boot.initrd.systemd.enable = false; }; }";
+
+const OTHER_VOLUME: &str = r#"boot.initrd.luks.devices.a.device = "/dev/disk/by-uuid/0";"#;
+
+fn scripted(module: &str) -> String {
+    format!("{{ imports = [ ({module}) ({SCRIPTED}) ]; }}")
+}
+
 fn without(module: &str, word: &str) -> String {
     assert!(module.contains(word), "{word} is not in {module}");
     module
@@ -157,10 +166,7 @@ fn a_host_is_refused_without_a_setting_and_accepted_with_the_fix() {
     let is_refusal = |it: &Problem| it.severity == Severity::Unbootable;
     for ((survey, word, kind), replacement) in [
         ((luks.0.clone(), "efiSysMountPoint", Kind::Esp), ""),
-        (
-            luks.clone(),
-            r#"boot.initrd.systemd.enable = false; boot.initrd.luks.devices.a.device = "/dev/disk/by-uuid/0";"#,
-        ),
+        (luks.clone(), OTHER_VOLUME),
         (luks, ""),
         (raid, ""),
         ((zfs.0.clone(), "\"vmd\"", Kind::Driver), ""),
@@ -180,6 +186,11 @@ fn a_host_is_refused_without_a_setting_and_accepted_with_the_fix() {
         let add =
             |module: &str, line: &str| module.replacen("\n{\n", &format!("\n{{\n{line}\n"), 1);
         let broken = add(&without(&host.module, word), replacement);
+        let broken = if replacement == OTHER_VOLUME {
+            scripted(&broken)
+        } else {
+            broken
+        };
         let mut found = problems(&survey, &host, &broken, false);
         found.retain(is_refusal);
         assert_eq!(
@@ -224,11 +235,7 @@ fn a_working_configuration_in_another_style_is_not_refused() {
     };
     for (module, is_warned) in [
         (disko.to_owned(), false),
-        (
-            host.module
-                .replacen("\n{\n", "\n{\nboot.initrd.systemd.enable = false;\n", 1),
-            false,
-        ),
+        (scripted(&host.module), false),
         (
             by_hand(
                 r#"boot.initrd.systemd.contents."/etc/crypttab".text = "crypted /dev/nvme0n1p2";"#,

@@ -18,7 +18,8 @@ let
     nixpkgs.legacyPackages.x86_64-linux = packages "x86_64-linux";
     disko.nixosModules.disko = disko + "/module.nix";
   };
-  inherit (outputs.nixosConfigurations.minimal-a) config;
+  system = outputs.nixosConfigurations.minimal-a;
+  config = import ./modules/supported.nix system.options system.config;
   derivations = [
     config.system.build.toplevel.drvPath
     config.system.build.diskoScript.drvPath or null

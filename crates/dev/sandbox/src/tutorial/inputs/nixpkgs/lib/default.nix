@@ -25,6 +25,7 @@ let
   mapAttrsToList = f: set: builtins.attrValues (mapAttrs f set);
   hasPrefix = prefix: text: substring 0 (stringLength prefix) text == prefix;
   hasInfix = part: text: replaceStrings [ part ] [ "" ] text != text;
+  escapeShellArg = text: "'${replaceStrings [ "'" ] [ "'\\''" ] text}'";
   splitString = separator: text: filter isString (builtins.split "[${separator}]" text);
 
   mkIf = condition: content: {
@@ -43,6 +44,27 @@ let
   mkForce = mkOverride 50;
   mkOptionDefault = mkOverride 1500;
   mkOption = attributes: attributes // { _type = "option"; };
+
+  # Like the real one, this keeps the option declared: reading it throws, and defining it fails an assertion.
+  mkRemovedOptionModule =
+    path: advice:
+    { options, ... }:
+    let
+      nest = names: value: if names == [ ] then value else { ${head names} = nest (builtins.tail names) value; };
+    in
+    {
+      options = nest path (mkOption {
+        type = types.anything;
+        visible = false;
+        apply = _: throw "The option `${show path}' can no longer be used since it's been removed. ${advice}";
+      });
+      config.assertions = [
+        {
+          assertion = !(builtins.foldl' (set: name: set.${name}) options path).isDefined;
+          message = "The option definition `${show path}' no longer has any effect; please remove it. ${advice}";
+        }
+      ];
+    };
 
   types = import ./types.nix { inherit lib; };
 
@@ -130,6 +152,8 @@ let
         in
         if (option._type or null) != "option" then
           evalOptions here option given
+        else if option ? apply then
+          option.apply merged.value
         else if merged.isDefined then
           merged.value
         else
@@ -223,6 +247,7 @@ let
   lib = {
     licenses.asl20.spdxId = "Apache-2.0";
     inherit
+      escapeShellArg
       evalModules
       evalOptions
       hasInfix
@@ -237,6 +262,7 @@ let
       mkOption
       mkOptionDefault
       mkOverride
+      mkRemovedOptionModule
       optional
       optionalAttrs
       optionalString

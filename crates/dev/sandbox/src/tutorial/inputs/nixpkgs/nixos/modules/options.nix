@@ -24,6 +24,11 @@ let
     name = "TOML value";
   };
 
+  networkdFiles = set (submodule {
+    linkConfig = set atom;
+    matchConfig = set atom;
+  });
+
   # services/cluster/rancher/default.nix
   rancher = {
     enable = flag;
@@ -70,6 +75,9 @@ in
     # misc/version.nix
     system.stateVersion = of types.str;
 
+    # system/build.nix
+    system.build = set types.anything;
+
     # system/activation/activation-script.nix
     system.activationScripts = set (
       types.either types.str (submodule {
@@ -109,9 +117,18 @@ in
 
     # system/boot/networkd.nix
     systemd.network.enable = flag;
-    systemd.network.networks = set (submodule {
-      linkConfig = set atom;
-      matchConfig = set atom;
+    systemd.network.networks = networkdFiles;
+    systemd.network.links = networkdFiles;
+    boot.initrd.systemd.network.links = networkdFiles;
+
+    # system/boot/{clevis-luks-askpass,initrd-network,luksroot}.nix
+    boot.initrd.clevisLuksAskpass.enable = flag;
+    boot.initrd.clevisLuksAskpass.useTang = flag;
+    boot.initrd.network.enable = flag;
+    boot.initrd.network.flushBeforeStage2 = flag;
+    boot.initrd.luks.devices = set (submodule {
+      allowDiscards = flag;
+      device = of types.str;
     });
 
     # config/swap.nix
@@ -196,11 +213,10 @@ in
     boot.loader.systemd-boot.enable = flag;
     boot.loader.systemd-boot.configurationLimit = maybe types.int;
 
-    # system/boot/loader/{generic-extlinux-compatible,limine,refind}
+    # system/boot/loader/{generic-extlinux-compatible,limine}
     boot.loader.generic-extlinux-compatible.enable = flag;
     boot.loader.generic-extlinux-compatible.configurationLimit = withDefault types.int 20;
     boot.loader.limine.maxGenerations = maybe types.int;
-    boot.loader.refind.maxGenerations = maybe types.int;
 
     # system/boot/loader/grub/grub.nix
     boot.loader.grub = {
