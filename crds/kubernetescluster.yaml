@@ -359,10 +359,8 @@ spec:
                 type: boolean
               deliverSshKey:
                 description: |-
-                  Whether each machine receives the private SSH key with which NICO logs in to it, as the file
-                  `machine-ssh-key`. Set it to `false` unless the flake reads that file, because the key gives
-                  root access to every machine that shares it. For compatibility, the key is delivered if this
-                  field is not set.
+                  Whether each machine receives an SSH key pair of its own, as the files `machine-ssh-key` and
+                  `machine-ssh-key.pub`. Defaults to true.
                 nullable: true
                 type: boolean
               exemptFromSupportCheck:
@@ -1161,20 +1159,30 @@ spec:
                     x-kubernetes-list-type: map
                 type: object
               secretDelivery:
-                default: Flake
-                description: |-
-                  Delivery method for the join token and the SSH key. `Host` writes them directly to the host,
-                  and never to a Nix store. `Flake` adds them to the flake's source, which puts them in the
-                  world-readable Nix store; it is the default only for compatibility.
+                description: Delivery method of an additional file.
                 enum:
                 - Flake
                 - Host
+                nullable: true
                 type: string
               startupTaint:
                 description: |-
                   Whether new Nodes register with a taint that keeps Pods away until NICO has applied their Machine's `spec.node`. The
                   flake receives the taint in `cluster.nix`, so changing this field starts a rollout.
                 type: boolean
+              unsafeSecretsInNixStore:
+                description: |-
+                  The secrets that are added to the flake's source instead of being written to the hosts. Every user of
+                  the operator's host can then read them in the Nix store.
+                items:
+                  description: A file with a secret that a cluster delivers to its machines.
+                  enum:
+                  - join-token
+                  - bootstrap-token
+                  - machine-ssh-key
+                  type: string
+                maxItems: 3
+                type: array
             required:
             - controlPlane
             type: object
@@ -1185,8 +1193,8 @@ spec:
                 adopted cannot be changed; use `nico release` to stop managing an adopted
                 cluster
               rule: (has(self.adopted) && self.adopted) == (has(oldSelf.adopted) && oldSelf.adopted)
-            - message: "an adopted cluster requires installMode: Never, secretDelivery: Host and deliverSshKey: false"
-              rule: "!has(self.adopted) || !self.adopted || (self.installMode == 'Never' && self.secretDelivery == 'Host' && has(self.deliverSshKey) && !self.deliverSshKey)"
+            - message: "an adopted cluster requires installMode: Never, and cannot have unsafeSecretsInNixStore"
+              rule: "!has(self.adopted) || !self.adopted || (self.installMode == 'Never' && !has(self.unsafeSecretsInNixStore))"
             - message: an adopted cluster must list its machines by name, without machineSelector
               rule: "!has(self.adopted) || !self.adopted || (!has(self.controlPlane.machineSelector) && (!has(self.dataPlane) || !has(self.dataPlane.machineSelector)))"
             - message: >-
@@ -1658,6 +1666,13 @@ spec:
                 required:
                 - members
                 type: object
+              exposedSecrets:
+                description: |-
+                  The Secrets that were in a Nix store, or that hold NICO's SSH key and were on a host, until they are
+                  replaced. Each is named by its copy, whose name changes with the content.
+                items:
+                  type: string
+                type: array
               failingProviders:
                 additionalProperties:
                   type: string

@@ -116,7 +116,7 @@ spec:
                       default: Flake
                       description: |-
                         Delivery method. `Flake` adds the file to the flake's source, which puts it in the
-                        world-readable Nix store. `Host` writes it directly to the host, and never to a Nix store.
+                        world-readable Nix store. `Host` writes it directly to the host, where a Secret always goes.
                       enum:
                       - Flake
                       - Host
@@ -141,8 +141,8 @@ spec:
                       type: string
                     path:
                       description: |-
-                        Relative path of the file, without `..`. The base directory is `configurationSubdir` for
-                        `deliver: Flake`, and `/var/lib/nio/files/` for `deliver: Host`.
+                        Relative path of the file, without `..`. The base directory is `/var/lib/nio/files/` for
+                        a file that is written to the host, and `configurationSubdir` for any other.
                       maxLength: 1024
                       minLength: 1
                       type: string
@@ -165,6 +165,11 @@ spec:
                       required:
                       - name
                       type: object
+                    unsafeInNixStore:
+                      description: |-
+                        Adds a Secret to the flake's source instead of writing it to the host. Every user of the
+                        operator's host can then read it in the Nix store.
+                      type: boolean
                     valueType:
                       description: |-
                         Source of the file's content: the `inline` field (`Inline`), a Secret (`SecretRef`), or the

@@ -7,9 +7,6 @@ spec:
   gitRepo: https://git.example/clusters.git
   ref: main
   configurationSubdir: examples/flake
-  # Keep the join token out of the Nix store, and NICO's SSH key off the machines.
-  secretDelivery: Host
-  deliverSshKey: false
   controlPlane:
     machines: [cp-01, cp-02, cp-03]
   dataPlane:

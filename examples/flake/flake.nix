@@ -3,9 +3,7 @@
 # NICO applies `.#<machine>` to each machine, and `.#minimal-<machine>` when the machine leaves
 # its cluster. Before evaluating the flake, it replaces cluster.nix with the cluster's members.
 #
-# Set `secretDelivery: Host` and `deliverSshKey: false` in the KubernetesCluster. NICO then writes the
-# join token to /var/lib/nio/files on each machine. Without these settings, it adds the token and its
-# private SSH key to this directory, which Nix copies to its world-readable store.
+# NICO writes the join token to /var/lib/nio/files on each machine, where only root can read it.
 {
   description = "Kubernetes clusters for NICO";
 

@@ -8,9 +8,6 @@ spec:
   configurationSubdir: "clusters/prod"
   credentialsRef:
     name: git-creds
-  # These two fields are new. Without them, the secrets go into the Nix store, as they did before.
-  secretDelivery: Host
-  deliverSshKey: false
   controlPlane:
     # nico-ignore: NIC001 an alternative to ../kubernetescluster.yaml
     machines: ["cp-01", "cp-02", "cp-03"]

@@ -23,5 +23,3 @@ spec:
       valueType: SecretRef
       secretRef:
         name: vpn-key
-      # This field is new. Without it, the secret goes into the Nix store, as it did before.
-      deliver: Host

@@ -109,8 +109,6 @@ in
           object "nico" "KubernetesCluster" "home" {
             gitRepo = "file:///srv/clusters";
             controlPlane.machines = [ "node" ];
-            secretDelivery = "Host";
-            deliverSshKey = false;
             rollout.reboot = "IfNeeded";
           }
         );

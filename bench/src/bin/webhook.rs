@@ -192,7 +192,7 @@ async fn write_manifests(repository: &Path, url: &str, count: u8) -> Result<Vec<
     let cluster = json!({
         "apiVersion": "nico.homystack.com/v1alpha1", "kind": "KubernetesCluster", "metadata": {"name": "home"},
         "spec": {
-            "gitRepo": url, "ref": "main", "secretDelivery": "Host",
+            "gitRepo": url, "ref": "main",
             "controlPlane": {"machines": names[..1]}, "dataPlane": {"machines": names[1..]},
         },
     });

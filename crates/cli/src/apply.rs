@@ -7,7 +7,6 @@ use anyhow::{Context, ensure};
 use clap::Args;
 use kube::ResourceExt;
 use kube::api::DynamicObject;
-use nico_cluster_plan::secrets::Exposure;
 use nico_enrolment::erasure::{self, Disks};
 use nico_enrolment::manifests;
 use nico_enrolment::preflight::invalid_fields;
@@ -86,25 +85,11 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         let warnings = result.with_context(|| format!("cannot apply {what} at {url}"))?;
         let suffix = if is_dry_run { " (dry run)" } else { "" };
         Screen::new().say(&format!("{what} applied{suffix}"))?;
-        for warning in warnings.into_iter().chain(exposure_warning(&kind, object)) {
+        for warning in warnings {
             Screen::remark(&format!("warning: {what}: {warning}"));
         }
     }
     Ok(())
-}
-
-/// Returns a warning with the migration steps if the object exposes secrets.
-fn exposure_warning(kind: &str, object: &DynamicObject) -> Option<String> {
-    let spec = || object.data["spec"].clone();
-    match kind {
-        "KubernetesCluster" => {
-            Exposure::of(&serde_json::from_value(spec()).ok()?).map(|it| it.to_string())
-        }
-        "NixosConfiguration" => {
-            nico_machines::configuration::exposure_warning(&serde_json::from_value(spec()).ok()?)
-        }
-        _ => None,
-    }
 }
 
 async fn read(path: &Path, is_recursive: bool) -> anyhow::Result<Vec<DynamicObject>> {

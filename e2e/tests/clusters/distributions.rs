@@ -295,7 +295,7 @@ async fn apply_cluster(lab: &Lab, planes: [&str; 3]) -> Result<()> {
         "spec": {
             "gitRepo": lab.stack.sandbox().repository().url(), "configurationSubdir": SUBDIRECTORY,
             "controlPlane": {"machines": planes}, "dataPlane": {"machines": [WORKER]},
-            "secretDelivery": "Host", "deliverSshKey": false, "rollout": {"minHealthyTime": "1s"},
+            "rollout": {"minHealthyTime": "1s"},
         },
     });
     lab.apply(&cluster.to_string()).await?;

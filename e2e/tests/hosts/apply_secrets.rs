@@ -121,6 +121,7 @@ async fn apply(login: Login) -> Result<()> {
     let file = |path: &str, secret: &str, deliver: &str| {
         json!({
             "path": path, "valueType": "SecretRef", "deliver": deliver,
+            "unsafeInNixStore": deliver == "Flake",
             "secretRef": {"name": secret, "key": "it"},
         })
     };

@@ -1,4 +1,4 @@
-//! A cluster that exposes its secrets is migrated, and its join token and SSH key are rotated, as described in
+//! A cluster that has exposed its token is migrated, and its join token and SSH key are rotated, as described in
 //! docs/guide/files.md and docs/guide/credentials.md.
 
 mod key_rotation;
@@ -38,10 +38,9 @@ async fn exposed_secrets_are_migrated_and_rotated_on_a_running_cluster() -> Resu
                 lab.apply(machine).await?;
             }
         }
-        the_defaults_expose_both_secrets(lab).await?;
-        apply(lab, &cluster(lab))?;
-        condition(&lab.clusters(), "home", SECRETS_PROTECTED, "True").await?;
+        the_token_is_exposed_only_on_request(lab).await?;
         the_token_is_rotated(lab).await?;
+        condition(&lab.clusters(), "home", SECRETS_PROTECTED, "True").await?;
         let worker = lab
             .stack
             .sandbox_mut()
@@ -122,38 +121,48 @@ fn apply(lab: &Lab, manifest: &str) -> Result<String> {
     )
 }
 
-async fn the_defaults_expose_both_secrets(lab: &Lab) -> Result<()> {
-    let settings = "  secretDelivery: Host\n  deliverSshKey: false\n";
-    let said = apply(lab, &cluster(lab).replace(settings, ""))?;
+async fn the_token_is_exposed_only_on_request(lab: &Lab) -> Result<()> {
+    apply(lab, &cluster(lab))?;
     condition(&lab.clusters(), "home", READY, "True").await?;
-    let warning = reason(
+    let sandbox = lab.stack.sandbox();
+    needles::assert_secrets_are_confined(sandbox, &lab.client, "home", KEY_SECRET, 2).await?;
+    let own_key = "cd /var/lib/nio/files && ssh-keygen -yf machine-ssh-key | cmp - machine-ssh-key.pub && \
+                   cat machine-ssh-key.pub";
+    ensure!(on_host(lab, NODES[0], own_key)? != on_host(lab, NODES[1], own_key)?);
+
+    let systems = || NODES.map(|node| on_host(lab, node, "readlink /run/current-system").ok());
+    for field in ["  unsafeSecretsInNixStore: [join-token]\n", ""] {
+        let before = systems();
+        apply(
+            lab,
+            &cluster(lab).replace("spec:\n", &format!("spec:\n{field}")),
+        )?;
+        eventually("both nodes have another system", async || {
+            let mut pairs = systems().into_iter().zip(&before);
+            Ok(pairs.all(|(now, before)| now != *before).then_some(()))
+        })
+        .await?;
+        condition(&lab.clusters(), "home", ROLLING_OUT, "False").await?;
+    }
+    reason(
         &lab.clusters(),
         "home",
         SECRETS_PROTECTED,
         "SecretsInNixStore",
     )
     .await?;
-    ensure!(said.contains(&warning.message), "{said}");
     let status = run(lab, "nico status")?;
-    ensure!(
-        status.contains("deliverSshKey") && status.contains("rotate-key"),
-        "{status}"
-    );
+    ensure!(status.contains("rotate-token"), "{status}");
 
     let needles = needles::of_cluster(&lab.client, "home", KEY_SECRET).await?;
-    let leaks = needles::leaks(&needles::search_sandbox(lab.stack.sandbox(), &needles));
-    for (secret, place) in [
-        (SSH_KEY, "/operator/nix/store/"),
-        (JOIN_TOKEN, "/operator/nix/store/"),
-        (JOIN_TOKEN, "/w-01/disk/nix/store/"),
-    ] {
+    let leaks = needles::leaks(&needles::search_sandbox(sandbox, &needles));
+    ensure!(leaks.iter().all(|(name, _)| *name != SSH_KEY), "{leaks:#?}");
+    for place in ["/operator/nix/store/", "/w-01/disk/nix/store/"] {
         let mut leaks = leaks.iter();
         let is_found =
-            leaks.any(|(name, path)| *name == secret && path.to_string_lossy().contains(place));
-        ensure!(is_found, "the search misses the {secret} in {place}");
+            leaks.any(|(name, path)| *name == JOIN_TOKEN && path.to_string_lossy().contains(place));
+        ensure!(is_found, "the search misses the token in {place}");
     }
-    let refusal = run(lab, "! nico machines rotate-key --yes 2>&1")?;
-    ensure!(refusal.contains("would copy the new key"), "{refusal}");
     Ok(())
 }
 

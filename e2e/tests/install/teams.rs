@@ -155,7 +155,7 @@ impl<'a> Team<'a> {
                 "apiVersion": "nico.homystack.com/v1alpha1", "kind": "KubernetesCluster", "metadata": {"name": "home"},
                 "spec": {
                     "gitRepo": sandbox.repository().url(), "ref": reference, "configurationSubdir": SUBDIRECTORY,
-                    "controlPlane": {"machines": [self.host]}, "secretDelivery": "Host", "deliverSshKey": false,
+                    "controlPlane": {"machines": [self.host]},
                     "rollout": {"minHealthyTime": "1s", "nodeReadyTimeout": "20s"},
                 },
             }),

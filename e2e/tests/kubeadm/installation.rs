@@ -69,7 +69,7 @@ async fn install(lab: &mut Lab) -> Result<()> {
         "gitRepo": lab.stack.sandbox().repository().url(), "configurationSubdir": nico_sandbox::flake::SUBDIRECTORY,
         "controlPlane": {"machines": ["cp-01"]}, "dataPlane": {"machines": ["w-01"]},
         "controlPlaneEndpoint": {"host": network.virtual_ip(), "virtualIP": true},
-        "secretDelivery": "Host", "deliverSshKey": false, "rollout": {"minHealthyTime": "1s"},
+        "rollout": {"minHealthyTime": "1s"},
     }});
     lab.apply(&cluster.to_string()).await?;
     for (name, number) in HOSTS {

@@ -110,7 +110,7 @@ fn the_remote_and_the_manifests_are_checked(laptop: &Laptop) -> Result<()> {
     shell(
         laptop,
         "cd clusters && git commit -qam older && touch hosts/new.nix
-         sed -i 's/clusters.git/cluster.git/; s/secretDelivery/secretDelivry/' manifests/cluster.yaml
+         sed -i 's/clusters.git/cluster.git/; s/failureDomainLabel/failureDomainLable/' manifests/cluster.yaml
          echo '  flux: {path: apps}' >>manifests/cluster.yaml
          sed -i 's/name: nico-machines/name: My key/' manifests/machines.yaml",
     )?;

@@ -25,9 +25,7 @@ in
     nodeName = node.name;
     # For dual-stack, set both addresses in the machine's file in hosts/.
     nodeIP = lib.mkIf hasAddress (lib.mkDefault (withoutZone node.ip));
-    # The token is in the flake with `secretDelivery: Flake`, and only on the machine with `Host`.
-    tokenFile =
-      if builtins.pathExists ../join-token then ../join-token else "/var/lib/nio/files/join-token";
+    tokenFile = "/var/lib/nio/files/join-token";
     # NICO replaces this taint with those of the Machine.
     nodeTaint = lib.optional (cluster ? startupTaint) "${cluster.startupTaint}:NoSchedule";
     configPath = "/etc/rancher/k3s/config.yaml";

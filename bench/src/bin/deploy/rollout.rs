@@ -77,7 +77,7 @@ pub async fn roll_out(lab: &Lab) -> Result<[f64; 3]> {
         names.split_at(names.len().min(3)),
     );
     let mut cluster = json!({"metadata": {"annotations": {RECONCILE_AT: commit}}, "spec": {
-        "gitRepo": repository.url(), "configurationSubdir": SUBDIRECTORY, "secretDelivery": "Host", "deliverSshKey": false,
+        "gitRepo": repository.url(), "configurationSubdir": SUBDIRECTORY,
         "controlPlane": {"machines": control_plane}, "dataPlane": {"machines": workers},
         "rollout": {"reboot": "IfNeeded", "harmlessChanges": {}, "waitForWorkloads": "10m"},
     }});

@@ -18,7 +18,6 @@ use kube::ResourceExt;
 use kube::runtime::wait::await_condition;
 use nico_api::kubernetes_cluster::{InstallMode, Plane, conditions};
 use nico_api::names::{CommitId, GitUrl, MachineName};
-use nico_api::nixos_configuration::Delivery;
 use nico_api::reason::ClusterReason;
 use nico_api::references::LocalReference;
 use nico_api::{KubernetesCluster, KubernetesClusterSpec, Machine, condition, labels};
@@ -191,8 +190,6 @@ fn new_cluster(name: &str, namespace: &str) -> KubernetesCluster {
         paused: true,
         recurse_submodules: Some(false),
         install_mode: InstallMode::Never,
-        secret_delivery: Delivery::Host,
-        deliver_ssh_key: Some(false),
         ..KubernetesClusterSpec::default()
     };
     let mut cluster = KubernetesCluster::new(name, spec);

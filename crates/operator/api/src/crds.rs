@@ -150,7 +150,6 @@ mod tests {
         assert_eq!(configuration["ref"]["default"], "main");
         assert_eq!(configuration["fullInstall"]["default"], false);
         let cluster = &schema(&cluster.1)["properties"]["spec"]["properties"];
-        assert_eq!(cluster["secretDelivery"]["default"], "Flake");
         assert_eq!(cluster["installMode"]["default"], "Auto");
         let rollout = &cluster["rollout"]["properties"];
         assert_eq!(rollout["maxUnavailableWorkers"]["default"], 1);

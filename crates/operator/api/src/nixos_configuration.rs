@@ -154,8 +154,8 @@ impl stored::Record for NixosConfigurationSpec {
 #[x_kube(validation = ("self.valueType != 'SecretRef' || has(self.secretRef)", "secretRef is required if valueType is SecretRef"))]
 #[serde(rename_all = "camelCase")]
 pub struct AdditionalFile {
-    /// Relative path of the file, without `..`. The base directory is `configurationSubdir` for
-    /// `deliver: Flake`, and `/var/lib/nio/files/` for `deliver: Host`.
+    /// Relative path of the file, without `..`. The base directory is `/var/lib/nio/files/` for
+    /// a file that is written to the host, and `configurationSubdir` for any other.
     #[x_kube(validation = ("!self.startsWith('/') && !self.split('/').exists(part, part == '..' || part == '' || part == '.')", "path must be relative and must not contain '..', '.' or empty parts"))]
     #[schemars(length(min = 1, max = 1024))]
     pub path: String,
@@ -170,9 +170,13 @@ pub struct AdditionalFile {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_ref: Option<SecretKeyReference>,
     /// Delivery method. `Flake` adds the file to the flake's source, which puts it in the
-    /// world-readable Nix store. `Host` writes it directly to the host, and never to a Nix store.
+    /// world-readable Nix store. `Host` writes it directly to the host, where a Secret always goes.
     #[serde(default)]
     pub deliver: Delivery,
+    /// Adds a Secret to the flake's source instead of writing it to the host. Every user of the
+    /// operator's host can then read it in the Nix store.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unsafe_in_nix_store: bool,
     /// Octal permissions of a file that is delivered to the host. Defaults to `0400`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(regex(pattern = r"^0?[0-7]{3}$"))]
@@ -183,6 +187,16 @@ pub struct AdditionalFile {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(regex(pattern = r"^[A-Za-z_][A-Za-z0-9._-]*(:[A-Za-z_][A-Za-z0-9._-]*)?$"))]
     pub owner: Option<String>,
+}
+
+impl AdditionalFile {
+    /// Whether the file is written to the host, and not added to the flake's source.
+    pub fn is_for_host(&self) -> bool {
+        match self.value_type {
+            ValueType::SecretRef if !self.unsafe_in_nix_store => true,
+            _ => self.deliver == Delivery::Host,
+        }
+    }
 }
 
 /// Source of an additional file's content.

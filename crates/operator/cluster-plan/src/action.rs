@@ -81,6 +81,15 @@ pub enum Action {
         /// Name of the copy.
         copy: String,
     },
+    /// Creates the immutable Secret with a machine's own SSH key, if `login` has not changed since it was read.
+    CreateMachineKey {
+        /// The machine.
+        machine: MachineName,
+        /// Name of the Secret from which the key is derived.
+        login: String,
+        /// Name of the new Secret.
+        copy: String,
+    },
     /// Creates the NixosConfiguration of a machine.
     CreateConfiguration(Box<NixosConfiguration>),
     /// Removes the finalizer from a deleted NixosConfiguration, unless the object has changed since it was read.

@@ -265,6 +265,12 @@ impl World {
         current.insert(secret.to_owned(), copy);
     }
 
+    fn add_copy(&mut self, of: String, copy: &str) {
+        let (uid, created) = (format!("{copy}-uid"), Some(at(1000)));
+        let copies = &mut self.observed.secrets.copies;
+        copies.insert(copy.to_owned(), SecretCopy { of, uid, created });
+    }
+
     /// Plans the next actions.
     pub fn plan(&self) -> Plan {
         plan::plan(&self.observed, &Intervals::default(), at(1000))
@@ -299,13 +305,9 @@ impl World {
                     let secret = secrets.copies[copy].of.clone();
                     secrets.current.insert(secret, copy.clone());
                 }
-                Action::CopySecret { secret, copy } => {
-                    let created = SecretCopy {
-                        of: secret.clone(),
-                        uid: format!("{copy}-uid"),
-                        created: Some(at(1000)),
-                    };
-                    self.observed.secrets.copies.insert(copy.clone(), created);
+                Action::CopySecret { secret, copy } => self.add_copy(secret.clone(), copy),
+                Action::CreateMachineKey { machine, copy, .. } => {
+                    self.add_copy(crate::naming::machine_key(machine.as_str()), copy);
                 }
                 Action::DeleteSecret { name, .. } => {
                     self.observed.secrets.copies.remove(name);

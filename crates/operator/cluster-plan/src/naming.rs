@@ -58,6 +58,17 @@ pub fn secret_copy(secret: &str, cluster: &str, content_hash: &str) -> String {
     shorten(format!("{secret}.{cluster}.{hash}"), MAX_NAME)
 }
 
+/// Name that stands for a machine's own SSH key. No Secret has it: the key exists only as a [`machine_key_copy`].
+pub fn machine_key(machine: &str) -> String {
+    format!("nico-key-of-{machine}")
+}
+
+/// Name of the Secret with a machine's own SSH key. It changes with `login`, which is the [`secret_copy`] of the
+/// key from which the machine's key is derived.
+pub fn machine_key_copy(machine: &str, cluster: &str, login: &str) -> String {
+    secret_copy(&machine_key(machine), cluster, &content_hash(login))
+}
+
 /// Whether one of two Secrets is a copy of the other, judging by their names.
 pub fn are_copies(one: &str, other: &str) -> bool {
     let is_copy_of = |copy: &str, secret: &str| {

@@ -4,8 +4,8 @@
 //! of a cluster would change at once. The configurations therefore reference immutable copies. A new
 //! value in a Secret creates a new copy, which a rollout delivers to one machine at a time. Deleting
 //! a Secret changes nothing on the machines.
-
-mod exposure;
+//!
+//! The key with which NICO logs in is never copied. Each machine gets a key that is derived from it.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use nico_api::node_change::NodeChange;
 use nico_api::{KubernetesCluster, Machine, NixosConfiguration, NixosConfigurationSpec};
 use nico_distribution::TokenId;
 
-pub use exposure::{Exposure, ROTATION_ADVICE};
+use crate::naming;
 
 /// The key of the join token's Secret that has the token before the current one.
 pub const PREVIOUS_TOKEN: &str = "previous-token";
@@ -71,6 +71,17 @@ impl Secrets {
         current.or_else(|| self.last_copy(secret))
     }
 
+    /// The Secret with the key to deliver to a machine: the one that is derived from the current content of
+    /// `login`, or the newest one if that Secret was deleted.
+    pub fn key_to_deliver(&self, cluster: &str, machine: &str, login: &str) -> Option<String> {
+        match self.current.get(login) {
+            Some(login) => Some(naming::machine_key_copy(machine, cluster, login)),
+            None => self
+                .last_copy(&naming::machine_key(machine))
+                .map(Into::into),
+        }
+    }
+
     /// The newest copy of a Secret.
     pub fn last_copy(&self, secret: &str) -> Option<&str> {
         let copies = self.copies.iter().filter(|(_, copy)| copy.of == secret);
@@ -79,12 +90,16 @@ impl Secrets {
     }
 }
 
-/// The name of the Secret with a machine's SSH key, if the cluster delivers that key. A configuration
-/// cannot deliver files from Secrets in other namespaces.
-pub fn key_of<'a>(cluster: &KubernetesCluster, machine: &'a Machine) -> Option<&'a str> {
+/// The name of the Secret with the key that NICO logs in to a machine with, if it is in the cluster's namespace.
+pub fn login_of<'a>(cluster: &KubernetesCluster, machine: &'a Machine) -> Option<&'a str> {
     let reference = machine.spec.ssh_key_secret_ref.as_ref()?;
     let is_near = reference.namespace.is_none() || reference.namespace == cluster.namespace();
-    (is_near && cluster.spec.delivers_ssh_key()).then_some(&*reference.name)
+    is_near.then_some(&*reference.name)
+}
+
+/// The name of the Secret from which a machine's own key is derived, if the cluster delivers such a key.
+pub(crate) fn key_source<'a>(cluster: &KubernetesCluster, machine: &'a Machine) -> Option<&'a str> {
+    login_of(cluster, machine).filter(|_| cluster.spec.delivers_ssh_key())
 }
 
 /// Whether a machine's active configuration references the Secret. A staged one does not count.

@@ -155,6 +155,11 @@ impl<'a> Executor<'a> {
             Action::RecoverJoinToken { tokens, .. } => self.create_join_token(Some(tokens)).await,
             Action::RestoreJoinToken { copy } => self.restore_join_token(copy).await,
             Action::CopySecret { secret, copy } => self.copy_secret(secret, copy).await,
+            Action::CreateMachineKey {
+                machine,
+                login,
+                copy,
+            } => self.create_machine_key(machine.as_str(), login, copy).await,
             Action::CreateConfiguration(configuration) => self.create(configuration).await,
             Action::DiscardConfiguration(deleted) => self.discard(deleted).await,
             Action::RecreateConfiguration(configuration) => self.recreate(configuration).await,

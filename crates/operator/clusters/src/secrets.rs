@@ -9,7 +9,7 @@ use kube::ResourceExt;
 use crate::naming;
 use crate::plan::configuration::{BOOTSTRAP_TOKEN, JOIN_TOKEN, SSH_KEY};
 
-/// The Secret keys that are delivered to machines. No other key is copied.
+/// The Secret keys that are delivered to machines, or from which a machine's key is derived. No other key is read.
 const MACHINE_KEYS: [&str; 3] = [JOIN_TOKEN, BOOTSTRAP_TOKEN, SSH_KEY];
 
 /// Returns the entries of a Secret that are delivered to machines.

@@ -94,16 +94,19 @@ pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus
     {
         events.push(warning(reason, message));
     }
-    match became(kind::SECRETS_PROTECTED, "False") {
-        Some(exposed) => events.push(warning("SecretsExposed", exposed.message.clone())),
-        None if condition::find(&before.conditions, kind::SECRETS_PROTECTED).is_some()
-            && became(kind::SECRETS_PROTECTED, "True").is_some() =>
-        {
-            let advice = nico_cluster_plan::secrets::ROTATION_ADVICE;
-            let note = format!("the migration of the cluster's secrets is complete; now {advice}");
-            events.push(warning("SecretsNeedRotation", note));
+    let exposure =
+        |status| condition::find(status, kind::SECRETS_PROTECTED).filter(|it| it.status == "False");
+    if let Some(exposed) = exposure(&after.conditions) {
+        match exposure(&before.conditions) {
+            None => events.push(warning("SecretsExposed", exposed.message.clone())),
+            Some(earlier)
+                if earlier.reason != exposed.reason
+                    && earlier.reason == ClusterReason::MigrationPending.as_str() =>
+            {
+                events.push(warning("SecretsNeedRotation", exposed.message.clone()));
+            }
+            Some(_) => {}
         }
-        None => {}
     }
     if let Some(expiring) = became(kind::CERTIFICATES_VALID, "False") {
         events.push(warning("CertificatesExpiring", expiring.message.clone()));
@@ -327,6 +330,6 @@ mod tests {
             );
             world.apply_all();
         }
-        assert_eq!(reasons_seen, ["SecretsExposed", "ControlPlaneReady"]);
+        assert_eq!(reasons_seen, ["ControlPlaneReady"]);
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use nico_api::NixosConfigurationSpec;
-use nico_api::nixos_configuration::{AdditionalFile, Delivery};
+use nico_api::nixos_configuration::AdditionalFile;
 use nico_evaluation::{Environment, Evaluator, Flake, Limits, Request};
 use nico_machines::configuration::checkout::{Checkout, Checkouts};
 use nico_process::{Command, ProgramError, Runner};
@@ -50,14 +50,14 @@ fn files(spec: &NixosConfigurationSpec) -> Vec<(String, String)> {
         None => file.inline.clone().unwrap_or_default(),
     };
     let files = spec.additional_files.iter();
-    let files = files.filter(|file| file.deliver == Delivery::Flake);
+    let files = files.filter(|file| !file.is_for_host());
     files.map(|it| (it.path.clone(), content(it))).collect()
 }
 
 /// Whether the evaluated store paths can differ from the real ones because of a placeholder.
 pub(crate) fn has_placeholders(spec: &NixosConfigurationSpec) -> bool {
     let mut files = spec.additional_files.iter();
-    files.any(|file| file.deliver == Delivery::Flake && file.inline.is_none())
+    files.any(|file| !file.is_for_host() && file.inline.is_none())
 }
 
 /// Evaluates systems, and remembers their derivations.
@@ -228,8 +228,8 @@ mod tests {
             "flake": "#a", "machineRef": {"name": "a"},
             "additionalFiles": [
                 {"path": "cluster.nix", "valueType": "Inline", "inline": "{ }"},
-                {"path": "token", "valueType": "SecretRef", "secretRef": {"name": "one"}},
-                {"path": "key", "valueType": "SecretRef", "secretRef": {"name": "two"}, "deliver": "Host"},
+                {"path": "token", "valueType": "SecretRef", "secretRef": {"name": "one"}, "unsafeInNixStore": true},
+                {"path": "key", "valueType": "SecretRef", "secretRef": {"name": "two"}},
             ],
         });
         let files = files(&serde_json::from_value(spec).unwrap());

@@ -4,7 +4,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use nico_runtime::category::{Categorized, Category};
+use russh::keys::ssh_key::private::Ed25519Keypair;
 use russh::keys::{self, PrivateKey, PublicKey};
+use sha2::{Digest, Sha256};
 use thiserror::Error;
 use zeroize::Zeroizing;
 
@@ -158,6 +160,20 @@ pub fn generate_key() -> Zeroizing<String> {
     encoded.expect("Ed25519 keys can be made and encoded")
 }
 
+/// The Ed25519 key pair that follows from `secret` and `name`: the private key and the public key, in OpenSSH form.
+/// It reveals neither `secret` nor the pair of another name.
+pub fn derive_key(secret: &[u8], name: &str) -> (Zeroizing<String>, String) {
+    let seed = Sha256::new()
+        .chain_update("NICO's derived SSH key\0")
+        .chain_update(Sha256::digest(secret))
+        .chain_update(name)
+        .finalize();
+    let key = PrivateKey::from(Ed25519Keypair::from_seed(&seed.into()));
+    let private = key.to_openssh(keys::ssh_key::LineEnding::LF);
+    let pair = private.and_then(|private| Ok((private, key.public_key().to_openssh()?)));
+    pair.expect("Ed25519 keys can be encoded")
+}
+
 fn parse(pem: &str) -> Result<PrivateKey, KeyError> {
     let pem = pem.trim();
     if pem.parse::<PublicKey>().is_ok() {
@@ -179,7 +195,7 @@ fn parse(pem: &str) -> Result<PrivateKey, KeyError> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Credentials, KeyError};
+    use super::{Credentials, KeyError, derive_key, parse};
     use zeroize::Zeroizing;
 
     const PASSPHRASE_OPENSSH: &str = "-----BEGIN OPENSSH PRIVATE KEY-----
@@ -226,5 +242,15 @@ e+JpiSq66Z6GIt0801skPh20jxOO3F52SoX1IeO5D5PXfZrfSZlw6S8c7bwyp2FHxDewRx
         let credentials =
             Credentials::default().with_password(Zeroizing::new("hunter2".to_owned()));
         assert!(!format!("{credentials:?}").contains("hunter2"));
+    }
+
+    #[test]
+    fn a_derived_key_depends_on_the_secret_and_the_name_and_on_nothing_else() {
+        let (private, public) = derive_key(b"secret", "a");
+        let parsed = parse(&private).unwrap();
+        assert_eq!(parsed.public_key().to_openssh().unwrap(), public);
+        assert_eq!(*derive_key(b"secret", "a").0, *private);
+        assert_ne!(derive_key(b"secret", "b").1, public);
+        assert_ne!(derive_key(b"other", "a").1, public);
     }
 }

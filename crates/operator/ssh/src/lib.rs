@@ -31,7 +31,7 @@ pub use connect::session::attach::{Input, Terminal};
 pub use connect::session::root::{FIND_ROOT_PROGRAM, NOT_ROOT};
 pub use connect::session::{MAX_OUTPUT_BYTES, Output, Proof, RunError, Session};
 pub use connect::{ConnectError, JumpHostError, Line, Phase, connect, dial};
-pub use credentials::{Credentials, KeyError, generate_key};
+pub use credentials::{Credentials, KeyError, derive_key, generate_key};
 pub use quote::quote;
 pub use russh::keys::PublicKey;
 pub use target::{Deadlines, HostKeys, Target, encode, fingerprint};

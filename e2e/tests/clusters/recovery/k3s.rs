@@ -142,7 +142,9 @@ pub async fn restart_with_the_old_token(cluster: &mut Cluster<'_>) -> Result<()>
 /// A token in the Nix store is replaced by a mount, until the next system has the right one.
 pub async fn undo_a_rotation_in_the_store(cluster: &mut Cluster<'_>) -> Result<()> {
     let verify = "! grep join-token /proc/self/mountinfo && nix-store --verify --check-contents";
-    cluster.patch(json!({"secretDelivery": "Flake"})).await?;
+    cluster
+        .patch(json!({"unsafeSecretsInNixStore": ["join-token"]}))
+        .await?;
     cluster.settle("the token is in the store").await?;
     back_up(cluster, "old-token").await?;
     for command in [&["rotate-token", "home", "--yes"][..], &RESTORE] {

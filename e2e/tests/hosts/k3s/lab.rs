@@ -95,7 +95,9 @@ impl Lab {
         );
         let flake = self.host(name)?.disk().join("root/flake");
         std::fs::write(flake.join("cluster.nix"), cluster)?;
-        std::fs::write(flake.join("join-token"), token)?;
+        let files = self.host(name)?.disk().join("var/lib/nio/files");
+        std::fs::create_dir_all(&files)?;
+        std::fs::write(files.join("join-token"), token)?;
         let output =
             format!("path:/root/flake#nixosConfigurations.{name}.config.system.build.toplevel");
         self.on(

@@ -150,6 +150,17 @@ impl Home {
         ["cp", "w"].iter().map(|it| self.on(it, &command)).collect()
     }
 
+    /// Expects the one activation, without a restart, that gives each machine the key that follows from a new login.
+    pub(super) fn expect_new_keys(&mut self) -> Result<()> {
+        for node in &mut self.nodes {
+            let [data, activations, process] = Vec::from_iter(node.lines())[..] else {
+                anyhow::bail!("{node}");
+            };
+            *node = format!("{data}\n{}\n{process}\n", activations.parse::<u32>()? + 1);
+        }
+        Ok(())
+    }
+
     /// Checks that the data is there, and that no node has activated a system or restarted Kubernetes.
     pub(super) fn is_untouched(&self) -> Result<()> {
         let nodes = self.nodes()?;

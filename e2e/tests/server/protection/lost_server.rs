@@ -44,7 +44,7 @@ async fn a_new_server_takes_over_with_only_git_and_ssh() -> Result<()> {
     if skipped_without(PROGRAMS) {
         return Ok(());
     }
-    let (home, server) = Home::create("default", &[]).await?;
+    let (mut home, server) = Home::create("default", &[]).await?;
     home.says("nico status", &[ONLY_LOCAL, "backed up"]).await?;
     let newest = "cut -c -80 $(ls $NICO_DATA/backups/change-* | tail -n 1)";
     home.says(
@@ -75,6 +75,7 @@ async fn a_new_server_takes_over_with_only_git_and_ssh() -> Result<()> {
     let (_server, _) = home.laptop.serve().await?;
     follow_the_guide(&home, "lost server")?;
     home.settle().await?;
+    home.expect_new_keys()?;
     home.is_untouched()?;
 
     the_earlier_server_changes_nothing(&home).await?;

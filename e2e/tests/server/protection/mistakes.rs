@@ -121,9 +121,12 @@ async fn every_mistake_can_be_undone() -> Result<()> {
     if skipped_without(PROGRAMS) {
         return Ok(());
     }
-    let (home, _server) = Home::create("lab", &[("spare", 22)]).await?;
+    let (mut home, _server) = Home::create("lab", &[("spare", 22)]).await?;
     for (name, mistake, phrases) in mistakes() {
         say(name);
+        if let Mistake::DeletedNamespace = mistake {
+            home.expect_new_keys()?;
+        }
         make_and_undo(&home, mistake, &phrases)
             .await
             .context(name)?;

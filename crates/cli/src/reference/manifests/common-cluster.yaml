@@ -19,8 +19,6 @@ spec:
   controlPlaneEndpoint: {host: 10.0.0.10, virtualIP: true}
 
   # Keep the join token out of the Nix store, and NICO's SSH key off the machines.
-  secretDelivery: Host
-  deliverSshKey: false
 
   rollout:
     reboot: IfNeeded

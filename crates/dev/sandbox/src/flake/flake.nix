@@ -24,7 +24,7 @@
             workers = [ ];
           };
 
-      # With `secretDelivery: Host` the token is not beside the flake but on the host.
+      # The token is beside the flake only with `unsafeSecretsInNixStore`.
       token =
         if builtins.pathExists ./join-token then
           builtins.path {

@@ -42,7 +42,7 @@ pub use protection::PendingRemoval;
 pub use restart::{Before, CertificateStatus, RestartFailure, RestartRequest, RestartStatus};
 pub use spec::{
     Endpoint, FailurePolicy, Flux, InstallMode, KubernetesCluster, KubernetesClusterSpec, Plane,
-    RolloutOrder, RolloutStrategy,
+    RolloutOrder, RolloutStrategy, SecretFile,
 };
 pub use status::{
     ApiServerStatus, BlockerStatus, Change, EtcdClusterStatus, EtcdMemberStatus,

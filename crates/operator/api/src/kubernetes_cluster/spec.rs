@@ -90,8 +90,8 @@ use crate::remediation::Remediation;
         .message("a machine cannot be listed in both controlPlane and dataPlane"),
     validation = Rule::new("(has(self.adopted) && self.adopted) == (has(oldSelf.adopted) && oldSelf.adopted)")
         .message("adopted cannot be changed; use `nico release` to stop managing an adopted cluster"),
-    validation = Rule::new("!has(self.adopted) || !self.adopted || (self.installMode == 'Never' && self.secretDelivery == 'Host' && has(self.deliverSshKey) && !self.deliverSshKey)")
-        .message("an adopted cluster requires installMode: Never, secretDelivery: Host and deliverSshKey: false"),
+    validation = Rule::new("!has(self.adopted) || !self.adopted || (self.installMode == 'Never' && !has(self.unsafeSecretsInNixStore))")
+        .message("an adopted cluster requires installMode: Never, and cannot have unsafeSecretsInNixStore"),
     validation = Rule::new("!has(self.adopted) || !self.adopted || (!has(self.controlPlane.machineSelector) && (!has(self.dataPlane) || !has(self.dataPlane.machineSelector)))")
         .message("an adopted cluster must list its machines by name, without machineSelector"),
     validation = Rule::new("has(self.deletionProtection) || !has(oldSelf.deletionProtection) || !oldSelf.deletionProtection || (self.controlPlane == oldSelf.controlPlane && (!has(oldSelf.dataPlane) || (has(self.dataPlane) && self.dataPlane == oldSelf.dataPlane)))")
@@ -161,15 +161,16 @@ pub struct KubernetesClusterSpec {
     #[x_kube(validation = ("!has(self.virtualIP) || !self.virtualIP || self.host.matches('^((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])$|^([0-9A-Fa-f]{0,4}:){2,7}[0-9A-Fa-f]{0,4}$')", "controlPlaneEndpoint.host must be an IP address if virtualIP is true"))]
     #[x_kube(validation = ("!has(self.virtualIP) || !self.virtualIP || self.port == 6443", "controlPlaneEndpoint.port must be 6443, the port of the API server, if virtualIP is true"))]
     pub control_plane_endpoint: Option<Endpoint>,
-    /// Delivery method for the join token and the SSH key. `Host` writes them directly to the host,
-    /// and never to a Nix store. `Flake` adds them to the flake's source, which puts them in the
-    /// world-readable Nix store; it is the default only for compatibility.
-    #[serde(default)]
-    pub secret_delivery: Delivery,
-    /// Whether each machine receives the private SSH key with which NICO logs in to it, as the file
-    /// `machine-ssh-key`. Set it to `false` unless the flake reads that file, because the key gives
-    /// root access to every machine that shares it. For compatibility, the key is delivered if this
-    /// field is not set.
+    /// The secrets that are added to the flake's source instead of being written to the hosts. Every user of
+    /// the operator's host can then read them in the Nix store.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 3))]
+    pub unsafe_secrets_in_nix_store: Vec<SecretFile>,
+    /// Has no effect.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret_delivery: Option<Delivery>,
+    /// Whether each machine receives an SSH key pair of its own, as the files `machine-ssh-key` and
+    /// `machine-ssh-key.pub`. Defaults to true.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deliver_ssh_key: Option<bool>,
     /// Controls which machines get a full install, which erases the disk. `Auto`: only machines
@@ -225,6 +226,31 @@ pub struct KubernetesClusterSpec {
     /// this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub flux: Option<Box<Flux>>,
+}
+
+/// A file with a secret that a cluster delivers to its machines.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "kebab-case")]
+pub enum SecretFile {
+    /// The token with which nodes of k3s and RKE2 join.
+    JoinToken,
+    /// A token in kubeadm's format.
+    BootstrapToken,
+    /// The machine's own private SSH key.
+    MachineSshKey,
+}
+
+impl SecretFile {
+    /// The name of the file.
+    pub const fn path(self) -> &'static str {
+        match self {
+            Self::JoinToken => "join-token",
+            Self::BootstrapToken => "bootstrap-token",
+            Self::MachineSshKey => "machine-ssh-key",
+        }
+    }
 }
 
 /// The Git repository that Flux syncs to the cluster, and the Secrets that Flux needs.
@@ -486,9 +512,9 @@ impl KubernetesClusterSpec {
         self.rollout.clone().unwrap_or_default()
     }
 
-    /// Returns whether machines receive NICO's private SSH key.
+    /// Returns whether each machine receives an SSH key of its own.
     pub fn delivers_ssh_key(&self) -> bool {
-        self.deliver_ssh_key.unwrap_or(true)
+        !self.adopted && self.deliver_ssh_key != Some(false)
     }
 
     /// Returns `dataPlane`, or an empty one if the spec has no workers.

@@ -112,6 +112,10 @@ pub struct KubernetesClusterStatus {
     /// `NoExecute` taints that wait for `nico approve`, each as `MACHINE/KEY:NoExecute`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pending_taints: Vec<String>,
+    /// The Secrets that were in a Nix store, or that hold NICO's SSH key and were on a host, until they are
+    /// replaced. Each is named by its copy, whose name changes with the content.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub exposed_secrets: Vec<String>,
     /// The error of the workload cluster for each Machine whose `spec.node` it refuses.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub refused_node_edits: BTreeMap<String, String>,

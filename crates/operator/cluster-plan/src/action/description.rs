@@ -110,6 +110,11 @@ impl Action {
                 "machines use immutable copies of Secrets, so that a change can be rolled out node by node"
                     .to_owned(),
             ),
+            Self::CreateMachineKey { machine, copy, .. } => step(
+                Some(machine),
+                format!("create Secret {copy} with the SSH key of {machine}"),
+                "each machine gets a key of its own, and never the one with which NICO logs in".to_owned(),
+            ),
             Self::PublishKubeconfig(kubeconfig) => step(
                 Some(kubeconfig.machine()),
                 format!(

@@ -40,6 +40,7 @@ fn action_names(world: &World) -> Vec<String> {
             Action::CreateJoinToken => "join token".to_owned(),
             Action::RestoreJoinToken { copy } => format!("join token from {copy}"),
             Action::CopySecret { copy, .. } => format!("copy {copy}"),
+            Action::CreateMachineKey { machine, .. } => format!("key {machine}"),
             Action::CreateConfiguration(written) if written.spec.hold => {
                 format!("create staged {}", written.spec.machine_ref.name)
             }

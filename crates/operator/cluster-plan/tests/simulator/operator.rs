@@ -422,6 +422,7 @@ impl World {
             | Action::DeleteNodePassword { .. }
             | Action::StageReset { .. }
             | Action::MarkInstalled { .. }
+            | Action::CreateMachineKey { .. }
             | Action::PublishKubeconfig(_)
             | Action::RenewKubeconfig { .. } => {}
             Action::DeleteSecret { name, .. } if name.contains("-join-token") => {

@@ -14,7 +14,7 @@ use serde_json::json;
 use crate::kubeconfig::Kubeconfig;
 use crate::naming;
 use crate::observed::ObjectVersion;
-use crate::plan::configuration::{BOOTSTRAP_TOKEN, JOIN_TOKEN, owner};
+use crate::plan::configuration::{BOOTSTRAP_TOKEN, JOIN_TOKEN, SSH_KEY, SSH_PUBLIC_KEY, owner};
 use crate::secrets::{copy_of, for_machines};
 
 use super::requests::patch_if_exists;
@@ -70,10 +70,49 @@ impl Executor<'_> {
             let name = name.to_owned();
             return Err(ExecuteError::SecretChanged { name });
         }
-        let annotations = [(labels::COPY_OF.to_owned(), name.to_owned())].into();
+        self.create_copy(name, copy, for_machines(&source)).await
+    }
+
+    /// Derives the key, so that a server that takes the cluster over with the same `login` finds the same keys.
+    pub(super) async fn create_machine_key(
+        &self,
+        machine: &str,
+        login: &str,
+        copy: &str,
+    ) -> Result<(), ExecuteError> {
+        let (cluster, source) = (self.cluster.name_any(), self.secret(login).await?);
+        let is_as_planned = copy_of(&cluster, &source)
+            .is_some_and(|it| naming::machine_key_copy(machine, &cluster, &it) == copy);
+        let Some(key) = for_machines(&source)
+            .remove(SSH_KEY)
+            .filter(|_| is_as_planned)
+        else {
+            let name = login.to_owned();
+            return Err(ExecuteError::SecretChanged { name });
+        };
+        let namespace = self.cluster.namespace().unwrap_or_default();
+        let (private, public) = nico_ssh::derive_key(&key.0, &format!("{namespace}/{machine}"));
+        let data = [
+            (SSH_KEY, ByteString(private.as_bytes().to_vec())),
+            (
+                SSH_PUBLIC_KEY,
+                ByteString(format!("{public}\n").into_bytes()),
+            ),
+        ];
+        self.create_copy(&naming::machine_key(machine), copy, data.into())
+            .await
+    }
+
+    async fn create_copy(
+        &self,
+        of: &str,
+        copy: &str,
+        data: BTreeMap<&str, ByteString>,
+    ) -> Result<(), ExecuteError> {
+        let annotations = [(labels::COPY_OF.to_owned(), of.to_owned())].into();
         let secret = Secret {
             immutable: Some(true),
-            ..self.new_secret(copy, for_machines(&source), annotations)
+            ..self.new_secret(copy, data, annotations)
         };
         self.create_if_absent(&secret).await
     }

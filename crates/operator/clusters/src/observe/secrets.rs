@@ -9,7 +9,7 @@ use kube::core::PartialObjectMeta;
 use kube::{Api, ResourceExt};
 use nico_api::reason::ClusterReason;
 use nico_api::{KubernetesCluster, Machine, labels};
-use nico_cluster_plan::secrets::{RESTORED_TOKEN, SecretCopy, Secrets, key_of};
+use nico_cluster_plan::secrets::{RESTORED_TOKEN, SecretCopy, Secrets, login_of};
 use nico_distribution::TokenId;
 
 use crate::naming;
@@ -64,7 +64,7 @@ pub(super) async fn current<'a>(
     let name = cluster.name_any();
     let claimed = machines.filter(|it| claimant_uid(it) == cluster.metadata.uid.as_deref());
     let keys: BTreeSet<String> = claimed
-        .filter_map(|it| key_of(cluster, it).map(str::to_owned))
+        .filter_map(|it| login_of(cluster, it).map(str::to_owned))
         .filter(|name| nico_api::names::is_object_name(name))
         .collect();
     let read = |key: String| {

@@ -128,12 +128,7 @@ fn draining(held_by: Option<&str>) -> World {
 /// Returns the objects as they are after the operator has written the planned status.
 fn snapshot(world: &World) -> Snapshot {
     let mut cluster = world.observed.cluster.clone();
-    let mut status = world.plan().status;
-    // The fixture uses the default delivery of secrets, whose warning would repeat in every report.
-    status
-        .conditions
-        .retain(|it| it.type_ != "SecretsProtected");
-    cluster.status = Some(status);
+    cluster.status = Some(world.plan().status);
     let machines = world.observed.machines.values();
     let configurations = world.observed.configurations.values().cloned();
     Snapshot {
@@ -509,6 +504,7 @@ fn a_plan_has_a_step_for_each_action_of_the_controller() {
 #[test]
 fn the_status_shows_a_rollback_the_git_sync_and_the_problems_of_the_server() {
     let mut world = five();
+    world.observed.secrets.is_token_restored = true;
     let pin = serde_json::json!({"commit": "9".repeat(40), "insteadOf": "a".repeat(40)});
     let annotations = kube::ResourceExt::annotations_mut(&mut world.observed.cluster);
     annotations.insert(nico_api::labels::ROLLBACK.to_owned(), pin.to_string());
@@ -540,7 +536,7 @@ fn the_status_shows_a_rollback_the_git_sync_and_the_problems_of_the_server() {
     ] {
         assert!(screen.contains(words) && log.contains(words), "{words}");
     }
-    assert!(screen.contains("secretDelivery"), "{screen}");
+    assert!(screen.contains("nico rotate-token home"), "{screen}");
 }
 
 #[test]

@@ -2,10 +2,6 @@
   ignoredPaths: [manifests, README.md, renovate.json, .github, .forgejo, .gitea]
   # Only `nico delete` erases the cluster, and a removal that loses data waits for `nico approve`.
   deletionProtection: true
-  # The join token is copied to each machine over SSH, and never enters a Nix store.
-  secretDelivery: Host
-  # NICO's private SSH key stays in the management cluster.
-  deliverSshKey: false
   # A host that a commit has cut off reboots once, if its rollback does not restore its network.
   rebootAfterLockout: true
   # etcd is defragmented when that frees enough space.

@@ -271,16 +271,6 @@ mod tests {
     }
 
     #[test]
-    fn a_new_cluster_keeps_its_secrets_out_of_the_nix_store_and_its_key_off_the_machines() {
-        let (_, cluster) = with_cluster(&[machine("a", "")])
-            .cluster("home")
-            .unwrap()
-            .unwrap();
-        assert_eq!(json!(cluster.spec.secret_delivery), "Host");
-        assert!(!cluster.spec.delivers_ssh_key());
-    }
-
-    #[test]
     fn an_endpoint_is_added_to_a_generated_cluster() {
         for (host, virtual_ip) in [("10.0.0.10", true), ("fd00::", true), ("no", false)] {
             let mut manifests = with_cluster(&[machine("a", ""), machine("b", "")]);

@@ -17,11 +17,9 @@ use std::path::{Path, PathBuf};
 
 use kube::ResourceExt;
 use kube::api::{DynamicObject, ListParams};
-use nico_api::nixos_configuration::Delivery;
 use nico_api::{KubernetesCluster, Machine};
 use nico_cluster_plan::plan::installation::Installation;
 use nico_cluster_plan::plan::topology::{MachineEntry, Topology, with_join};
-use nico_cluster_plan::secrets::Exposure;
 use nico_runtime::server_status::ServerStatus;
 use nico_terminal::text::printable;
 use serde_json::json;
@@ -100,9 +98,6 @@ pub async fn check(
                 .to_owned(),
         ));
         return Ok(());
-    }
-    if let Some(exposure) = Exposure::of(&cluster.spec) {
-        report(Finding::Warning(exposure.to_string()));
     }
     let endpoint = cluster.spec.control_plane_endpoint.as_ref();
     let virtual_ip = endpoint.filter(|it| it.virtual_ip);
@@ -252,11 +247,8 @@ pub(crate) async fn prepare(
             ))
         })?;
     let mut files = vec![("cluster.nix", topology(cluster, planes))];
-    if cluster.spec.secret_delivery == Delivery::Flake {
-        let key = cluster.spec.delivers_ssh_key().then_some("machine-ssh-key");
-        let secrets = ["join-token", "bootstrap-token"].into_iter().chain(key);
-        files.extend(secrets.map(|it| (it, "placeholder".to_owned())));
-    }
+    let in_store = cluster.spec.unsafe_secrets_in_nix_store.iter();
+    files.extend(in_store.map(|it| (it.path(), "placeholder".to_owned())));
     for (name, content) in files {
         let file = flake.join(name);
         // Remove the file before writing it, because it may be a symlink that points outside the clone.

@@ -20,6 +20,7 @@ pub(super) mod logs;
 mod own_host;
 mod reporting;
 pub(super) mod reset;
+mod secrets;
 mod sessions;
 mod space;
 
@@ -28,7 +29,7 @@ use kube::runtime::wait::await_condition;
 use kube::{Api, ResourceExt};
 use nico_api::NixosConfiguration;
 use nico_api::labels::{
-    CLUSTER, CONFIGURATION_CONTROLLER, FORCE_REMOVE, PAUSED, REMOVAL_APPROVED, RESTORED,
+    CONFIGURATION_CONTROLLER, FORCE_REMOVE, PAUSED, REMOVAL_APPROVED, RESTORED,
 };
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::{Reboot, StagedSystem, Step};
@@ -46,7 +47,6 @@ use tokio_util::task::AbortOnDropHandle;
 use super::controller::Reconciler;
 use super::desired::{Purpose, attempt_name};
 use super::execute::verify_owner;
-use super::exposure::exposure_warning;
 use super::host_errors;
 use super::install::Installation;
 use super::plan::{Apply, lacks_permit};
@@ -459,17 +459,10 @@ impl<'a> Run<'a> {
             self.progress.defer_files();
         }
         self.write().await?;
-        // A cluster reports the exposure of its secrets itself.
-        let is_standalone = !self.configuration.labels().contains_key(CLUSTER);
-        let exposure = exposure_warning(&self.configuration.spec).filter(|_| is_standalone);
-        for (reason, note) in [
-            ("ActivationNotPerfect", applied.remark.clone()),
-            ("SecretsExposed", exposure),
-        ] {
-            let Some(note) = note else { continue };
+        if let Some(note) = applied.remark.clone() {
             let event = Event {
                 kind: EventKind::Warning,
-                reason,
+                reason: "ActivationNotPerfect",
                 action: "Apply",
                 note,
             };

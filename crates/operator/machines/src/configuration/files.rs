@@ -76,6 +76,8 @@ pub(super) struct Files {
     pub(super) files: Vec<File>,
     /// The host files, sorted by path.
     pub(super) host: Vec<HostFile>,
+    /// The Secrets that go nowhere, sorted by path. See [`Files::withhold`].
+    pub(super) withheld: Vec<File>,
     /// Redacts the contents that came from Secrets.
     pub(super) redactor: Redactor,
 }
@@ -83,7 +85,9 @@ pub(super) struct Files {
 impl Files {
     /// Hashes the paths, contents, modes and owners, independently of their order in the spec.
     pub(super) fn hash(&self) -> String {
-        let flake = self.files.iter().fold(FieldHash::default(), |hash, file| {
+        let mut flake = Vec::from_iter(self.files.iter().chain(&self.withheld));
+        flake.sort_by_key(|file| &file.path);
+        let flake = flake.iter().fold(FieldHash::default(), |hash, file| {
             hash.field(&file.path).field(&file.content)
         });
         let host = self.host.iter().fold(flake, |hash, file| {
@@ -94,6 +98,19 @@ impl Files {
                 .field(&file.owner)
         });
         host.finish()
+    }
+
+    /// Takes the Secrets out that `specs` were stored with for the flake, as an earlier NICO did for the members of a
+    /// cluster. The hash is then the one that it recorded, so a node stays as it is until its cluster updates it.
+    pub(super) fn withhold(&mut self, specs: &[AdditionalFile]) {
+        let was_for_flake = |file: &mut HostFile| {
+            let mut specs = specs.iter().filter(|it| it.is_for_host());
+            specs.any(|it| it.path == file.path && it.deliver == Delivery::Flake)
+        };
+        let taken = self.host.extract_if(.., was_for_flake);
+        self.withheld = taken
+            .map(|HostFile { path, content, .. }| File { path, content })
+            .collect();
     }
 
     /// Returns the paths of the host files.
@@ -266,7 +283,7 @@ fn validate(specs: &[AdditionalFile]) -> Result<(), FileError> {
                 problem,
             })
         };
-        let is_for_host = file.deliver == Delivery::Host;
+        let is_for_host = file.is_for_host();
         if !is_for_host && (file.mode.is_some() || file.owner.is_some()) {
             return invalid("has a mode or an owner, which a file in the Nix store cannot have");
         }
@@ -300,7 +317,7 @@ fn assemble(
 ) -> Result<Files, FileError> {
     let mut files = Files::default();
     for file in specs {
-        let is_for_host = file.deliver == Delivery::Host;
+        let is_for_host = file.is_for_host();
         if is_for_host && missing == Missing::Omit {
             continue;
         }
@@ -486,15 +503,37 @@ mod tests {
         let file = [secret_file(None)];
         let one = secret(&[("any", "value")]);
         let files = gathered(&file, Some(one), Missing::Fail).unwrap();
-        assert_eq!(files.files[0].content, b"value");
+        assert_eq!(files.host[0].content, b"value");
         let two = secret(&[("a", "1"), ("b", "2")]);
         let error = gathered(&file, Some(two), Missing::Fail).unwrap_err();
         assert!(error.to_string().contains("\"a\", \"b\""), "{error}");
     }
 
+    fn in_store() -> AdditionalFile {
+        AdditionalFile {
+            unsafe_in_nix_store: true,
+            ..secret_file(None)
+        }
+    }
+
+    #[test]
+    fn a_withheld_secret_goes_nowhere_and_is_hashed_as_a_file_of_the_flake() {
+        let gather = |file: AdditionalFile| {
+            let specs = [inline("z", "1"), file, inline("a", "2"), for_host("b", "3")];
+            let token = secret(&[("token", "value")]);
+            let mut files = gathered(&specs, Some(token), Missing::Fail).unwrap();
+            files.withhold(&specs);
+            files
+        };
+        let (withheld, exposed) = (gather(secret_file(None)), gather(in_store()));
+        assert_eq!((withheld.files.len(), exposed.files.len()), (2, 3));
+        assert_eq!(withheld.host_paths(), ["b"]);
+        assert_eq!(withheld.hash(), exposed.hash());
+    }
+
     #[test]
     fn a_removal_omits_files_whose_secrets_are_missing() {
-        let specs = [secret_file(Some("token")), inline("kept", "text")];
+        let specs = [in_store(), inline("kept", "text")];
         let files = gathered(&specs, None, Missing::Omit).unwrap();
         assert_eq!(files.files.len(), 1);
     }

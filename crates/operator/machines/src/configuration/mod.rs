@@ -6,7 +6,7 @@
 //! in the status as they happen, and another operator process can resume it.
 //!
 //! - `desired`, `files`, `flake_url`: the desired state, read from the spec
-//! - `delivery`: host files, which are kept out of the Nix store
+//! - `delivery`: host files, which are kept out of the Nix store; `mentions`: where a flake names them
 //! - `drift`: detects hosts that no longer run the applied system
 //! - `progress`: status transitions during an attempt
 //! - `install`: decides on the one-time full installation
@@ -26,12 +26,12 @@ mod desired;
 mod drift;
 mod evaluator;
 mod execute;
-mod exposure;
 mod files;
 mod flake_url;
 mod full_disk;
 mod host_errors;
 mod install;
+mod mentions;
 mod observe;
 mod outside;
 mod plan;
@@ -46,7 +46,6 @@ pub use crate::metrics::configurations as metrics;
 pub use controller::Error;
 pub(crate) use controller::run;
 pub use evaluator::Evaluator;
-pub use exposure::exposure_warning;
 pub use settings::{BuildOn, Settings};
 
 pub use crate::nix::GarbageCollection;

@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client, ResourceExt};
-use nico_api::labels::CONFIGURATION_FINALIZER;
+use nico_api::labels::{CLUSTER, CONFIGURATION_FINALIZER};
 use nico_api::nixos_configuration::Step;
 use nico_api::reason::ConfigurationReason;
 use nico_api::{KubernetesCluster, Machine, NixosConfiguration};
@@ -202,11 +202,15 @@ impl Observer {
         };
         let namespace = configuration.namespace().unwrap_or_default();
         let specs = &configuration.spec.additional_files;
-        let files = match files::gather(&self.client, &namespace, specs, machine, missing).await {
+        let mut files = match files::gather(&self.client, &namespace, specs, machine, missing).await
+        {
             Ok(files) => files,
             Err(files::FileError::Api { source, .. }) => return Err(source),
             Err(error) => return Ok(Err(blocker(Step::Files, error.reason(), &error))),
         };
+        if configuration.labels().contains_key(CLUSTER) {
+            files.withhold(specs);
+        }
         let mirror = match self.mirrors.get(&request.repository, &credentials) {
             Ok(mirror) => mirror,
             Err(error) => return Ok(Err(blocker(Step::Source, error.reason(), &error))),

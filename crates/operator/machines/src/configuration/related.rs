@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use kube::ResourceExt;
 use nico_api::NixosConfiguration;
 use nico_api::names::FlakeAttribute;
-use nico_api::nixos_configuration::{AdditionalFile, Delivery, ValueType};
+use nico_api::nixos_configuration::{AdditionalFile, ValueType};
 
 use super::desired::{Desired, Purpose, Request};
 
@@ -50,7 +50,7 @@ pub(super) fn outputs<'a>(
 /// Returns the additional files that are added to the source tree.
 fn tree_files(configuration: &NixosConfiguration) -> impl Iterator<Item = &AdditionalFile> + Clone {
     let files = configuration.spec.additional_files.iter();
-    files.filter(|file| file.deliver == Delivery::Flake)
+    files.filter(|file| !file.is_for_host())
 }
 
 /// Returns whether a file's content differs for each machine.
@@ -71,7 +71,7 @@ fn has_finished(configuration: &NixosConfiguration, commit: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use nico_api::nixos_configuration::{Attempt, Outcome};
+    use nico_api::nixos_configuration::{Attempt, Delivery, Outcome};
     use nico_api::references::SecretKeyReference;
     use nico_api::{NixosConfigurationSpec, NixosConfigurationStatus};
     use nico_git::Credentials;
@@ -110,6 +110,7 @@ mod tests {
     fn from_secret(path: &str) -> AdditionalFile {
         file(path, |file| {
             file.value_type = ValueType::SecretRef;
+            file.unsafe_in_nix_store = true;
             file.secret_ref = Some(SecretKeyReference {
                 name: "s".to_owned(),
                 ..SecretKeyReference::default()

@@ -16,6 +16,7 @@ use super::delivery::DeliveryError;
 use super::full_disk::Shortage;
 use super::host_errors;
 use super::install::{Refusal, recovery_hint};
+use super::mentions::HOST_FILES;
 use super::workspace::WorkspaceError;
 use crate::departure::DepartureError;
 use crate::git::MirrorError;
@@ -43,6 +44,21 @@ pub(super) enum StepError {
          `services.k3s.role = \"agent\"`, and push"
     )]
     WrongRole { unit: String },
+    #[error(
+        "{place} reads {file} beside the flake, but NICO keeps secrets out of the world-readable Nix store. \
+         Write \"{HOST_FILES}/{file}\" there instead, and push. If the evaluation needs the content, set {way_out}"
+    )]
+    NeedsSecret {
+        place: String,
+        file: String,
+        /// The field that puts the secret into the Nix store.
+        way_out: String,
+    },
+    #[error(
+        "this system cannot be built again, because an earlier version of NICO built it with secrets in the Nix \
+         store; the next rollout of its cluster replaces it"
+    )]
+    Withheld,
     #[error(transparent)]
     NoSpace(#[from] Shortage),
     #[error(transparent)]
@@ -114,7 +130,9 @@ impl StepError {
     pub(super) fn reason(&self, step: Step) -> ConfigurationReason {
         match self {
             Self::Mirror(error) => error.reason(),
-            Self::Workspace(WorkspaceError::Occupied { .. }) => ConfigurationReason::InvalidSpec,
+            Self::Workspace(WorkspaceError::Occupied { .. }) | Self::Withheld => {
+                ConfigurationReason::InvalidSpec
+            }
             Self::Workspace(_) => ConfigurationReason::InternalError,
             Self::Nix(error @ (NixError::Copy { .. } | NixError::Session { .. })) => {
                 host_errors::classify(&chain(error)).unwrap_or(error.reason())
@@ -125,6 +143,7 @@ impl StepError {
             Self::Nix(error) => error.reason(),
             Self::Unbootable { .. } => ConfigurationReason::Unbootable,
             Self::WrongRole { .. } => ConfigurationReason::WrongRole,
+            Self::NeedsSecret { .. } => ConfigurationReason::EvaluationFailed,
             Self::NoSpace(shortage) => shortage.reason,
             Self::Departure(error) => host_errors::classify(&chain(error))
                 .unwrap_or(ConfigurationReason::ActivationFailed),
@@ -171,6 +190,8 @@ impl Categorized for StepError {
             | Self::Unfinished { .. }
             | Self::Unbootable { .. }
             | Self::WrongRole { .. }
+            | Self::NeedsSecret { .. }
+            | Self::Withheld
             | Self::NeedsReboot(_)
             | Self::RebootIneffective { .. } => Category::InvalidInput,
             // These are fixed in other objects or on the machine, which triggers no watch event.

@@ -14,7 +14,7 @@ const TOKEN: &str = "k3s-token-0123456789";
 /// Returns spec fields that add the file `token`, whose content comes from the Secret `join`.
 fn token() -> serde_json::Value {
     json!({"additionalFiles": [{
-        "path": "token", "valueType": "SecretRef",
+        "path": "token", "valueType": "SecretRef", "unsafeInNixStore": true,
         "secretRef": {"name": "join", "key": "token"},
     }]})
 }

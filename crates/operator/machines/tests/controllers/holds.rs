@@ -15,7 +15,7 @@ const TOKEN: &str = "k3s-token-0123456789";
 /// Returns the spec fields of the configuration `web`: `hold`, and the additional file `token`.
 fn web(hold: bool) -> Value {
     json!({"hold": hold, "additionalFiles": [{
-        "path": "token", "valueType": "SecretRef",
+        "path": "token", "valueType": "SecretRef", "unsafeInNixStore": true,
         "secretRef": {"name": "join", "key": "token"},
     }]})
 }

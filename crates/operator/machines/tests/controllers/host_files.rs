@@ -1,5 +1,4 @@
-//! Tests host files: additional files with `deliver: Host`, which are copied directly to the host and
-//! must stay out of the Nix store.
+//! Tests host files, which are copied directly to the host and must stay out of the Nix store.
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
@@ -37,7 +36,7 @@ while [ "$token" = slow ] && [ -e /var/hold ]; do sleep 0.05; done
 
 fn file(path: &str, change: &Value) -> Value {
     let mut file = json!({
-        "path": path, "valueType": "SecretRef", "deliver": "Host",
+        "path": path, "valueType": "SecretRef",
         "secretRef": {"name": "join", "key": "token"},
     });
     for (field, value) in change.as_object().unwrap() {
@@ -102,15 +101,28 @@ async fn a_host_file_is_written_before_activation_then_updated_and_finally_remov
     assert_eq!(changed.status.unwrap().system_path, status.system_path);
     assert_eq!(lab.on_host("ls /var/lib/nio/sets | wc -l"), "1");
 
-    // A new file in the flake changes neither the system nor the host's files, so nothing is activated.
-    let in_flake = json!({"deliver": "Flake"});
-    let more = json!({"additionalFiles": [
-        file("deep/token", &json!({})), file("owned", &owned), file("exposed", &in_flake),
-    ]});
-    cluster.configuration("web", "m", more).await;
+    // The flake reads `./token`, for which Git has a stand-in.
+    let with = |more: Value| json!({"additionalFiles": [file("deep/token", &json!({})), file("owned", &owned), more]});
     cluster
-        .wait_for_warning("SecretsExposed", "Nix store (exposed)")
+        .configuration("web", "m", with(file("token", &json!({}))))
         .await;
+    let refusal = message(
+        &cluster.wait_for_reason("web", "EvaluationFailed").await,
+        READY,
+    );
+    for words in [
+        "hosts/flake.nix:28 reads token",
+        "\"/var/lib/nio/files/token\"",
+        "`unsafeInNixStore: true`",
+    ] {
+        assert!(refusal.contains(words), "{refusal}");
+    }
+    assert_eq!(lab.on_host("grep -v boot /var/log/switches"), both);
+
+    // A new file in the flake changes neither the system nor the host's files, so nothing is activated.
+    let in_flake = file("exposed", &json!({"unsafeInNixStore": true}));
+    cluster.configuration("web", "m", with(in_flake)).await;
+    cluster.wait_for_reason("web", "Applied").await;
     assert_eq!(lab.on_host("grep -v boot /var/log/switches"), both);
 
     // A file that is removed from the spec is removed from the host.
@@ -137,11 +149,11 @@ async fn without_a_removal_flake_files_are_removed_once_the_host_is_reachable() 
     let _operator = lab.cluster.operator();
     let spec = json!({
         "onRemoveFlake": null,
-        "additionalFiles": [file("token", &json!({}))],
+        "additionalFiles": [file("secret", &json!({}))],
     });
     lab.cluster.configuration("web", "m", spec).await;
     lab.cluster.wait_for_reason("web", "Applied").await;
-    assert_eq!(lab.on_host("cat /var/lib/nio/files/token"), TOKEN);
+    assert_eq!(lab.on_host("cat /var/lib/nio/files/secret"), TOKEN);
     tokio::task::block_in_place(|| lab.sandbox.host_mut("m").unwrap().power_off());
     lab.cluster.delete("web").await;
     let stuck = lab
@@ -163,7 +175,7 @@ async fn a_missing_file_owner_is_reported_and_retried() {
     let cluster = &lab.cluster;
     cluster.secret("join", "token", TOKEN).await;
     let _operator = cluster.operator();
-    let files = json!({"additionalFiles": [file("token", &json!({"owner": "nosuchuser"}))]});
+    let files = json!({"additionalFiles": [file("secret", &json!({"owner": "nosuchuser"}))]});
     cluster.configuration("web", "m", files).await;
     let failed = eventually(&cluster.configurations(), "web", |it| {
         let attempt = it.status.as_ref().and_then(|it| it.last_attempt.as_ref());
@@ -179,7 +191,7 @@ async fn a_missing_file_owner_is_reported_and_retried() {
     lab.on_host("echo nosuchuser:x:4711:4711::/:/bin/false >>/etc/passwd");
     cluster.wait_for_reason("web", "Applied").await;
     assert_eq!(
-        lab.on_host("stat -Lc '%u %a' /var/lib/nio/files/token"),
+        lab.on_host("stat -Lc '%u %a' /var/lib/nio/files/secret"),
         "4711 400"
     );
     assert_eq!(lab.activations(), ["one"]);

@@ -171,8 +171,7 @@ async fn git_neither_gives_nor_withdraws_the_confirmation_of_an_adoption() {
     let lab = Lab::start().await;
     let (object, key) = ("KubernetesCluster/home", labels::ADOPTION_CONFIRMED);
     let confirmation = async || lab.get(object).await["metadata"]["annotations"][key].take();
-    let spec =
-        "  adopted: true\n  installMode: Never\n  secretDelivery: Host\n  deliverSshKey: false\n";
+    let spec = "  adopted: true\n  installMode: Never\n";
     let annotated = format!("  name: home\n  annotations: {{{key}: from-git}}\n");
     let manifest = lab.cluster(spec).replace("  name: home\n", &annotated);
     lab.push(&[("cluster.yaml", &manifest)]);

@@ -48,7 +48,12 @@ pub(super) fn configuration(check: &mut Check<'_>) {
                 check.ignores(&path, &[field], &format!("without `valueType: {source}`"));
             }
         }
-        if file["deliver"] != "Host" {
+        if file["deliver"] == "Host" || file["valueType"] != "SecretRef" {
+            let why = "for a file that is no Secret or has `deliver: Host`";
+            check.ignores(&path, &["unsafeInNixStore"], why);
+        }
+        let is_kept_secret = file["valueType"] == "SecretRef" && file["unsafeInNixStore"] != true;
+        if file["deliver"] != "Host" && !is_kept_secret {
             check.ignores(&path, &["mode", "owner"], "without `deliver: Host`");
         }
     }

@@ -96,7 +96,7 @@ fn inputs(observed: &Observed, commit: &str) -> Option<String> {
         spec.configuration_subdir,
         spec.credentials_ref,
         spec.recurse_submodules,
-        spec.secret_delivery,
+        super::configuration::delivery(&spec.unsafe_secrets_in_nix_store),
         spec.delivers_ssh_key(),
         spec.control_plane_endpoint,
         token

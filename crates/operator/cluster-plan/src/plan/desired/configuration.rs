@@ -1,10 +1,10 @@
 //! Builds the desired NixosConfiguration of each machine.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 use kube::{Resource, ResourceExt};
-use nico_api::kubernetes_cluster::Revision;
+use nico_api::kubernetes_cluster::{Revision, SecretFile};
 use nico_api::names::{CommitId, GitUrl, MachineName};
 use nico_api::nixos_configuration::{
     Activation, AdditionalFile, Delivery, RebootPolicy, ValueType,
@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use crate::naming;
 use crate::role::Role;
-use crate::secrets::{DeliveredCopies, key_of};
+use crate::secrets::{DeliveredCopies, key_source};
 
 use super::cluster_init::{CLUSTER_NIX, join_target_in_spec};
 use crate::plan::known::topology;
@@ -33,8 +33,8 @@ pub const BOOTSTRAP_TOKEN: &str = "bootstrap-token";
 /// The key of a Secret that contains a machine's SSH key.
 pub const SSH_KEY: &str = "ssh-privatekey";
 
-/// The name of the file in which a machine's SSH key is delivered.
-pub const SSH_KEY_FILE: &str = "machine-ssh-key";
+/// The key of a Secret that contains the public half of a machine's own SSH key.
+pub const SSH_PUBLIC_KEY: &str = "ssh-publickey";
 
 /// The flake output of the reset configuration, which a machine gets when it leaves the cluster.
 const ON_REMOVE_FLAKE: &str = "#minimal";
@@ -47,7 +47,8 @@ pub struct DesiredState {
     subdirectory: Option<String>,
     skips_submodules: bool,
     credentials: Option<LocalReference>,
-    delivery: Delivery,
+    /// The secrets that the spec puts into the Nix store.
+    in_store: Vec<SecretFile>,
     /// The part of `cluster.nix` that is the same for all machines.
     topology: String,
     /// Whether the join token Secret also has a kubeadm bootstrap token.
@@ -94,7 +95,7 @@ impl DesiredState {
             subdirectory: subdirectory.filter(|path| !path.is_empty()),
             skips_submodules: spec.recurse_submodules == Some(false),
             credentials: spec.credentials_ref.clone(),
-            delivery: spec.secret_delivery,
+            in_store: spec.unsafe_secrets_in_nix_store.clone(),
             topology: topology.to_nix(),
             has_bootstrap_token: has_bootstrap_token && !spec.adopted,
             secrets,
@@ -124,7 +125,7 @@ impl DesiredState {
             "gitRepo": self.repository.as_str(),
             "configurationSubdir": self.subdirectory,
             "credentialsRef": self.credentials,
-            "secretDelivery": self.delivery,
+            "secretDelivery": delivery(&self.in_store),
             "cluster.nix": self.topology,
         });
         if self.has_bootstrap_token {
@@ -184,6 +185,7 @@ impl DesiredState {
             }),
             ..AdditionalFile::default()
         };
+        let is_in_store = |path: &str| self.in_store.iter().any(|it| it.path() == path);
         let secret = |path: &str, name: &str, key: &str| AdditionalFile {
             path: path.to_owned(),
             value_type: ValueType::SecretRef,
@@ -198,11 +200,15 @@ impl DesiredState {
                 },
                 key: Some(key.to_owned()),
             }),
-            deliver: self.delivery,
+            deliver: match is_in_store(path) {
+                true => Delivery::Flake,
+                false => Delivery::Host,
+            },
+            unsafe_in_nix_store: is_in_store(path),
             ..AdditionalFile::default()
         };
         let tokens = naming::join_token(cluster_name);
-        let join_token = secret("join-token", &tokens, JOIN_TOKEN);
+        let join_token = secret(SecretFile::JoinToken.path(), &tokens, JOIN_TOKEN);
         // A file in the flake's source could change the system, so an adopted cluster gets only its token.
         if cluster.spec.adopted {
             let has_token = self.secrets.contains_key(&tokens)
@@ -212,12 +218,27 @@ impl DesiredState {
         let bootstrap_token = self
             .has_bootstrap_token
             .then(|| secret(BOOTSTRAP_TOKEN, &tokens, BOOTSTRAP_TOKEN));
-        let key = key_of(cluster, member.machine).map(|name| secret(SSH_KEY_FILE, name, SSH_KEY));
+        let key_pair = key_source(cluster, member.machine).map(|_| {
+            let name = naming::machine_key(member.name.as_str());
+            let path = SecretFile::MachineSshKey.path();
+            [
+                secret(path, &name, SSH_KEY),
+                secret(&format!("{path}.pub"), &name, SSH_PUBLIC_KEY),
+            ]
+        });
         [topology, join_token]
             .into_iter()
             .chain(bootstrap_token)
-            .chain(key)
+            .chain(key_pair.into_iter().flatten())
             .collect()
+    }
+}
+
+/// Where the secrets go, as a part of hashes that are stored.
+pub(super) fn delivery(in_store: &[SecretFile]) -> Value {
+    match in_store {
+        [] => json!(Delivery::Host),
+        files => json!(BTreeSet::from_iter(files)),
     }
 }
 
@@ -336,7 +357,6 @@ mod tests {
     fn a_configuration_has_the_documented_form() {
         let mut cluster = cluster("home");
         cluster.spec.configuration_subdir = Some("clusters/home".to_owned());
-        cluster.spec.secret_delivery = Delivery::Host;
         let mut machine = machine("w-01");
         machine.spec.ssh_key_secret_ref = Some(SecretReference {
             name: "w-01-key".to_owned(),
@@ -368,7 +388,8 @@ mod tests {
                     "additionalFiles": [
                         {"path": "cluster.nix", "valueType": "Inline", "inline": desired_state(&cluster).topology, "deliver": "Flake"},
                         {"path": "join-token", "valueType": "SecretRef", "secretRef": {"name": "home-join-token", "key": "token"}, "deliver": "Host"},
-                        {"path": "machine-ssh-key", "valueType": "SecretRef", "secretRef": {"name": "w-01-key", "key": "ssh-privatekey"}, "deliver": "Host"},
+                        {"path": "machine-ssh-key", "valueType": "SecretRef", "secretRef": {"name": "nico-key-of-w-01", "key": "ssh-privatekey"}, "deliver": "Host"},
+                        {"path": "machine-ssh-key.pub", "valueType": "SecretRef", "secretRef": {"name": "nico-key-of-w-01", "key": "ssh-publickey"}, "deliver": "Host"},
                     ],
                 },
             })
@@ -376,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn an_ssh_key_in_another_namespace_is_not_delivered() {
+    fn no_key_is_derived_from_one_in_another_namespace() {
         let mut machine = machine("w-01");
         machine.spec.ssh_key_secret_ref = Some(SecretReference {
             name: "key".to_owned(),
@@ -442,6 +463,13 @@ mod tests {
     }
 
     #[test]
+    fn a_cluster_that_had_its_secrets_on_the_hosts_keeps_the_hashed_text() {
+        let generated = desired_state(&cluster("home")).generated();
+        assert_eq!(generated["secretDelivery"], "Host");
+        assert_eq!(generated.as_object().unwrap().len(), 5);
+    }
+
+    #[test]
     fn the_revision_changes_with_every_generated_input() {
         let revision = |change: fn(&mut KubernetesCluster)| {
             let mut cluster = cluster("home");
@@ -454,7 +482,14 @@ mod tests {
             same,
             revision(|c| c.spec.configuration_subdir = Some("x".to_owned()))
         );
-        assert_ne!(same, revision(|c| c.spec.secret_delivery = Delivery::Host));
+        assert_eq!(
+            same,
+            revision(|c| c.spec.secret_delivery = Some(Delivery::Flake))
+        );
+        assert_ne!(
+            same,
+            revision(|c| c.spec.unsafe_secrets_in_nix_store = vec![SecretFile::JoinToken])
+        );
         assert_ne!(
             same,
             revision(|c| {

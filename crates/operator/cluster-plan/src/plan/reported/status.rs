@@ -111,6 +111,8 @@ pub fn of(
         Source::Unresolved(_) => last_status(observed).rollback,
     };
     status.observed_generation = observed.cluster.metadata.generation;
+    let (secrets_protected, exposed_secrets) = report.secrets();
+    status.exposed_secrets = exposed_secrets;
     status.conditions = with_conditions(
         observed,
         now,
@@ -125,7 +127,7 @@ pub fn of(
             (kind::ETCD_HEALTHY, report.etcd_healthy()),
             (kind::ROLLING_OUT, rolling_out.clone()),
             (kind::PAUSED, report.paused()),
-            (kind::SECRETS_PROTECTED, report.secrets_protected()),
+            (kind::SECRETS_PROTECTED, secrets_protected),
         ],
     );
     report.set_kstatus(&mut status, &ready, &rolling_out);

@@ -278,7 +278,7 @@ fn changes(inventory: &Inventory<'_>, assessment: &Assessment, now: Timestamp) -
     );
     let copies = delivered
         .into_iter()
-        .flat_map(|delivered| secrets.copy(delivered));
+        .flat_map(|delivered| super::secret_actions::create_copies(observed, delivered));
     let unused = delivered
         .into_iter()
         .flat_map(|delivered| secrets.clean_up(delivered, &observed.configurations));

@@ -24,7 +24,7 @@ use crate::plan::known::replaced;
 use crate::plan::permitted::blocker::{Blocked, Blocker};
 use crate::plan::permitted::taints;
 use crate::role::Role;
-use crate::secrets::{DeliveredCopies, key_of};
+use crate::secrets::{DeliveredCopies, key_source};
 
 use crate::plan::desired::adoption::Adoption;
 use crate::plan::desired::configuration::DesiredState;
@@ -344,14 +344,15 @@ fn topology_of(observed: &Observed, selection: &Selection) -> Topology {
 fn delivered_copies(observed: &Observed, selection: &Selection) -> DeliveredCopies {
     let planes = [&selection.control_plane, &selection.workers];
     let members = planes.into_iter().flat_map(|plane| &plane.members);
-    let keys = members.filter_map(|name| key_of(&observed.cluster, &observed.machines[name]));
-    let tokens = naming::join_token(&observed.name());
-    keys.chain([&*tokens])
-        .filter_map(|secret| {
-            let copy = observed.secrets.copy_to_deliver(secret)?;
-            Some((secret.to_owned(), copy.to_owned()))
-        })
-        .collect()
+    let (cluster, secrets) = (observed.name(), &observed.secrets);
+    let keys = members.filter_map(|name| {
+        let login = key_source(&observed.cluster, &observed.machines[name])?;
+        let copy = secrets.key_to_deliver(&cluster, name.as_str(), login)?;
+        Some((naming::machine_key(name.as_str()), copy))
+    });
+    let tokens = naming::join_token(&cluster);
+    let copy = secrets.copy_to_deliver(&tokens).map(str::to_owned);
+    keys.chain(copy.map(|copy| (tokens, copy))).collect()
 }
 
 /// Replaces the pause with its cause in a rollout that was planned as paused.

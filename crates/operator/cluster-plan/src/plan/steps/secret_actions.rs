@@ -5,20 +5,11 @@ use std::collections::BTreeMap;
 use nico_api::NixosConfiguration;
 
 use crate::action::Action;
+use crate::naming;
 use crate::observed::Observed;
-use crate::secrets::{DeliveredCopies, Secrets, have_owner, names};
+use crate::secrets::{DeliveredCopies, Secrets, have_owner, key_source, names};
 
 impl Secrets {
-    /// Creates the copies in `delivered` that do not exist yet.
-    pub fn copy(&self, delivered: &DeliveredCopies) -> impl Iterator<Item = Action> {
-        let missing = delivered.iter();
-        let missing = missing.filter(|(_, copy)| !self.copies.contains_key(*copy));
-        missing.map(|(secret, copy)| Action::CopySecret {
-            secret: secret.clone(),
-            copy: copy.clone(),
-        })
-    }
-
     /// Deletes the copies that are not in `delivered`, not in use, and not needed for a rollback.
     pub fn clean_up(
         &self,
@@ -35,6 +26,24 @@ impl Secrets {
             uid: copy.uid.clone(),
         })
     }
+}
+
+/// Creates the copies in `delivered` that do not exist yet.
+pub(crate) fn create_copies(observed: &Observed, delivered: &DeliveredCopies) -> Vec<Action> {
+    let missing = |secret: &str| {
+        let copy = delivered.get(secret)?;
+        (!observed.secrets.copies.contains_key(copy)).then(|| copy.clone())
+    };
+    let secret = naming::join_token(&observed.name());
+    let tokens = missing(&secret).map(|copy| Action::CopySecret { secret, copy });
+    let keys = observed.machines.iter().filter_map(|(name, machine)| {
+        Some(Action::CreateMachineKey {
+            copy: missing(&naming::machine_key(name.as_str()))?,
+            login: key_source(&observed.cluster, machine)?.to_owned(),
+            machine: name.clone(),
+        })
+    });
+    tokens.into_iter().chain(keys).collect()
 }
 
 /// Corrects the owner references of Secrets that do not match [`have_owner`].

@@ -5,7 +5,6 @@ use kube::ResourceExt;
 use nico_api::kubernetes_cluster::{InstallMode, conditions as kind};
 use nico_api::labels::{ADOPTED, ADOPTION_CONFIRMED, JOIN_TARGET};
 use nico_api::machine::conditions::NEEDS_CLEANUP;
-use nico_api::nixos_configuration::Delivery;
 use nico_api::reason::MachineReason;
 use nico_distribution::{ApiServer, Distribution, Inspection, LocalEtcd};
 use nico_etcd::{Member, MemberId, Report};
@@ -77,7 +76,6 @@ fn pending() -> World {
     let mut world = World::new(named(&SERVERS), Some(named(&["w-01"])), &all);
     let spec = &mut world.observed.cluster.spec;
     (spec.adopted, spec.install_mode) = (true, InstallMode::Never);
-    (spec.secret_delivery, spec.deliver_ssh_key) = (Delivery::Host, Some(false));
     while !world.step().actions.is_empty() {}
     let mut world = world.with_secrets();
     world.observed.join_token = OwnedSecret::Missing;

@@ -1,8 +1,11 @@
 //! Clusters whose Secrets change while machines use them.
 
-use nico_api::kubernetes_cluster::conditions as kind;
+use std::collections::BTreeSet;
+
+use nico_api::kubernetes_cluster::{SecretFile, conditions as kind};
 use nico_api::nixos_configuration::Delivery;
 use nico_distribution::{Inspection, TokenId};
+use serde_json::json;
 
 use super::{action_names, condition, home, push, run};
 use crate::fixtures::{World, name};
@@ -91,25 +94,118 @@ fn no_new_token_is_generated_if_the_secret_and_its_copies_are_deleted() {
     assert_eq!(run(&mut world), [format!("copy {TOKEN}.home.one")]);
 }
 
-#[test]
-fn the_warning_about_exposed_secrets_lasts_until_every_machine_is_migrated() {
+/// A converged cluster whose machines NICO logs in to with the key `one` in the Secret `login`.
+fn with_login() -> World {
     let mut world = converged();
-    let reason = |world: &World| condition(world, kind::SECRETS_PROTECTED).1;
-    assert_eq!(reason(&world), "SecretsInNixStore");
-    assert_eq!(condition(&world, kind::READY).0, "True");
-    world.observed.cluster.spec.secret_delivery = Delivery::Host;
-    assert_eq!(reason(&world), "SshKeyOnMachines");
-    world.observed.cluster.spec.deliver_ssh_key = Some(false);
-    assert_eq!(reason(&world), "MigrationPending");
-    world.step();
-    world.apply_all();
-    assert_eq!(
-        reason(&world),
-        "MigrationPending",
-        "staging changes no machine"
-    );
+    for machine in world.observed.machines.values_mut() {
+        std::sync::Arc::make_mut(machine).spec.ssh_key_secret_ref =
+            serde_json::from_value(json!({"name": "login"})).unwrap();
+    }
+    world.fill_secret("login", "one");
     run(&mut world);
-    assert_eq!(reason(&world), "DeliveredToHosts");
+    world
+}
+
+/// The names of the Secrets that the configurations deliver as `path`.
+fn delivered(world: &World, path: &str) -> BTreeSet<String> {
+    let configurations = world.observed.configurations.values();
+    let files = configurations.flat_map(|it| &it.spec.additional_files);
+    let files = files.filter(|file| file.path == path);
+    files
+        .map(|it| it.secret_ref.clone().unwrap().name)
+        .collect()
+}
+
+#[test]
+fn each_machine_gets_its_own_key_which_changes_with_the_login() {
+    let mut world = with_login();
+    let keys = delivered(&world, "machine-ssh-key");
+    assert_eq!(keys.len(), 5);
+    assert_eq!(keys, delivered(&world, "machine-ssh-key.pub"));
+    let copies = &world.observed.secrets.copies;
+    assert!(keys.iter().all(|it| copies.contains_key(it)));
+    assert!(copies.values().all(|it| it.of != "login"));
+    world.observed.secrets.current.remove("login");
+    assert_eq!(action_names(&world), [""; 0]);
+    world.fill_secret("login", "two");
+    run(&mut world);
+    assert!(keys.is_disjoint(&delivered(&world, "machine-ssh-key")));
+    assert_eq!(world.observed.secrets.copies.len(), 6);
+}
+
+#[test]
+fn secrets_that_an_earlier_version_has_exposed_count_as_protected_once_they_are_replaced() {
+    for (deliver, reasons) in [
+        (Delivery::Flake, ["SecretsInNixStore", "SecretsInNixStore"]),
+        (Delivery::Host, ["SshKeyOnMachines", "DeliveredToHosts"]),
+    ] {
+        let mut world = with_login();
+        let reason = |world: &World| condition(world, kind::SECRETS_PROTECTED).1;
+        assert_eq!(reason(&world), "DeliveredToHosts");
+        for configuration in world.observed.configurations.values_mut() {
+            let files = &mut configuration.spec.additional_files;
+            files.retain(|it| it.path != "machine-ssh-key.pub");
+            for file in files.iter_mut().filter(|it| it.secret_ref.is_some()) {
+                file.deliver = deliver;
+            }
+            files.last_mut().unwrap().secret_ref.as_mut().unwrap().name =
+                "login.home.one".to_owned();
+        }
+        world.observed.cluster.spec.paused = true;
+        let paused = run(&mut world);
+        assert!(
+            !paused.iter().any(|it| it.starts_with("update")),
+            "{paused:?}"
+        );
+        assert_eq!(reason(&world), "MigrationPending");
+        world.observed.cluster.spec.paused = false;
+        run(&mut world);
+        assert_eq!(reason(&world), reasons[0]);
+        assert_eq!(condition(&world, kind::READY).0, "True");
+
+        // The same key in a recreated Secret is no replacement.
+        world.observed.secrets.current.remove("login");
+        world.step();
+        world.fill_secret("login", "one");
+        run(&mut world);
+        assert_eq!(reason(&world), reasons[0]);
+        world.fill_secret("login", "two");
+        run(&mut world);
+        assert_eq!(reason(&world), reasons[1]);
+        world.fill_secret(TOKEN, "two");
+        assert_eq!(
+            reason(&world),
+            reasons[1],
+            "the machines have the old token"
+        );
+        run(&mut world);
+        assert_eq!(reason(&world), "DeliveredToHosts");
+    }
+}
+
+#[test]
+fn only_the_unsafe_field_puts_a_secret_into_the_store() {
+    let mut world = with_login();
+    world.observed.cluster.spec.secret_delivery = Some(Delivery::Flake);
+    assert_eq!(action_names(&world), [""; 0]);
+    world.observed.cluster.spec.unsafe_secrets_in_nix_store = vec![SecretFile::JoinToken];
+    run(&mut world);
+    let files = &world.configuration("w-01").spec.additional_files;
+    let in_store = files.iter().filter(|it| !it.is_for_host());
+    assert_eq!(
+        Vec::from_iter(in_store.map(|it| &*it.path)),
+        ["cluster.nix", "join-token"]
+    );
+    world
+        .observed
+        .cluster
+        .spec
+        .unsafe_secrets_in_nix_store
+        .clear();
+    run(&mut world);
+    let (_, reason, message) = condition(&world, kind::SECRETS_PROTECTED);
+    assert_eq!(reason, "SecretsInNixStore");
+    assert!(message.ends_with("`nico rotate-token home`"), "{message}");
 }
 
 #[test]

@@ -128,12 +128,38 @@ fn a_machine_that_comes_or_goes_does_not_retry_a_failed_commit() {
     }
 }
 
+/// Returns the stored objects as their planner writes them for `secretDelivery: Host`, with the hashes of the revision and the
+/// attempt. Any other cluster gets a rollout.
+fn with_secrets_on_hosts(objects: &str) -> Value {
+    let replacements = [
+        (r#"token"},"deliver":"Flake"#, r#"token"},"deliver":"Host"#),
+        (
+            r#"token\"},\"deliver\":\"Flake"#,
+            r#"token\"},\"deliver\":\"Host"#,
+        ),
+        (
+            "06b998a62668d65b578f17c63b7f5e5c1a19e8ea264e6b8dd8e238b26392d60c",
+            "8d332a592d320ea71600093d3d26bb9c27a5b4ed2debbae873a1981ad1ec24f2",
+        ),
+        (
+            "e101fc48ce8e89a8b68419d535e0ce013c5182e9144b0f06445e95681b62e0ed",
+            "296d7bb1eef42647cffc2074619550d258e1de6e55b8015244274e4cfb2f41ee",
+        ),
+    ];
+    let replace = |text: String, (old, new): (&str, &str)| text.replace(old, new);
+    replacements
+        .into_iter()
+        .fold(objects.to_owned(), replace)
+        .parse()
+        .unwrap()
+}
+
 /// Each line of the file has the objects that the planner of 42ea0160 had written at the end of [`world_at`].
 #[test]
 fn the_objects_of_42ea0160_continue_in_any_phase_without_another_activation() {
     let mut lines = include_str!("phases-42ea0160.jsonl").lines();
     for (phase, change, action) in PHASES {
-        let mut old: Value = lines.next().unwrap().parse().unwrap();
+        let mut old: Value = with_secrets_on_hosts(lines.next().unwrap());
         assert_eq!(old["phase"], phase);
         let mut world = world_at(change, action);
         world.now = world.now.max(old["now"].as_i64().unwrap());

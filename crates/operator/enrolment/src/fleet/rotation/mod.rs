@@ -113,7 +113,6 @@ impl<'a> Rotation<'a> {
                 "--skip {unknown} names no host that uses it"
             )));
         }
-        let members = Vec::from_iter(own.iter().filter(|it| it.depth == 0).map(|it| it.machine));
         let clusters = Api::<KubernetesCluster>::namespaced(client.clone(), namespace);
         let clusters = clusters.list(&all).await?.items;
         let configurations = Api::<NixosConfiguration>::namespaced(client.clone(), namespace);
@@ -124,8 +123,7 @@ impl<'a> Rotation<'a> {
             Err(kube::Error::Api(status)) if [403, 404].contains(&status.code) => Vec::new(),
             listed => listed?.items,
         };
-        let conflict = scope::exposing_cluster(&members, &clusters)
-            .or_else(|| scope::git_user(name, &clusters, &configurations, &syncs))
+        let conflict = scope::git_user(name, &clusters, &configurations, &syncs)
             .or_else(|| scope::exposing_file(name, &configurations))
             .or_else(|| scope::ambiguous_file(name, &configurations))
             .or_else(|| scope::duplicate_key(name, &keys.old, &logins, &secrets));

@@ -79,33 +79,16 @@ pub(super) fn is_member(machine: &Machine, cluster: &KubernetesCluster) -> bool 
         && machine.label(labels::CLUSTER) == Some(&label_value(&cluster.name_any()))
 }
 
-/// Explains why a cluster would expose the new key of `machines`, unless its spec requests that.
-pub(super) fn exposing_cluster(
-    machines: &[&Machine],
-    clusters: &[KubernetesCluster],
-) -> Option<String> {
-    let cluster = clusters.iter().find(|cluster| {
-        cluster.spec.deliver_ssh_key.is_none()
-            && machines.iter().any(|machine| is_member(machine, cluster))
-    })?;
-    Some(format!(
-        "KubernetesCluster {} would copy the new key to its machines or into the Nix store; first set \
-         `secretDelivery: Host` and `deliverSshKey: false` in its spec",
-        cluster.name_any()
-    ))
-}
-
 /// Explains why a configuration would put the new key into the Nix store.
 pub(super) fn exposing_file(secret: &str, configurations: &[NixosConfiguration]) -> Option<String> {
     let configuration = configurations.iter().find(|configuration| {
         let files = configuration.spec.additional_files.iter();
-        let files =
-            files.filter(|file| file.deliver == nico_api::nixos_configuration::Delivery::Flake);
+        let files = files.filter(|file| !file.is_for_host());
         let mut references = files.filter_map(|file| file.secret_ref.as_ref());
         references.any(|reference| reference.name == secret)
     })?;
     Some(format!(
-        "NixosConfiguration {} would copy the new key into the Nix store; remove that file, or set `deliver: Host`",
+        "NixosConfiguration {} would copy the new key into the Nix store; remove that file, or its `unsafeInNixStore`",
         configuration.name_any()
     ))
 }
@@ -252,8 +235,7 @@ mod tests {
 
     #[test]
     fn other_users_of_the_secret_are_found() {
-        let file =
-            |reference| json!([{"path": "a", "valueType": "SecretRef", "secretRef": reference}]);
+        let file = |reference| json!([{"path": "a", "valueType": "SecretRef", "secretRef": reference, "unsafeInNixStore": true}]);
         for (field, value, expected) in [
             ("credentialsRef", json!({"name": "key"}), (true, false)),
             ("credentialsRef", json!({"name": "git"}), (false, false)),
@@ -275,25 +257,6 @@ mod tests {
             assert_eq!(
                 exposing_file("key", &all).is_some(),
                 field == "additionalFiles"
-            );
-        }
-    }
-
-    #[test]
-    fn a_cluster_gets_the_new_key_only_on_request() {
-        let member = machine("here", "a", json!({}));
-        for (name, deliver_ssh_key, is_refused) in [
-            ("home", None, true),
-            ("home", Some(false), false),
-            ("home", Some(true), false),
-            ("away", None, false),
-        ] {
-            let mut cluster = KubernetesCluster::new(name, Default::default());
-            cluster.metadata.namespace = Some("here".to_owned());
-            cluster.spec.deliver_ssh_key = deliver_ssh_key;
-            assert_eq!(
-                exposing_cluster(&[&member], &[cluster]).is_some(),
-                is_refused
             );
         }
     }

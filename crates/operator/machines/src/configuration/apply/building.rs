@@ -71,9 +71,15 @@ impl Run<'_> {
             }
         }
         match (self.build_from_source(installation).await, stored) {
-            (Err(error @ (StepError::Mirror(_) | StepError::Nix(_))), Some(system))
-                if has_begun =>
-            {
+            (
+                Err(
+                    error @ (StepError::Mirror(_)
+                    | StepError::Nix(_)
+                    | StepError::Withheld
+                    | StepError::NeedsSecret { .. }),
+                ),
+                Some(system),
+            ) if has_begun => {
                 let reason = error.reason(self.step).as_str();
                 tracing::warn!(%system, reason, "cannot build the system again; using the one on the host");
                 let built = Built::on_host(system, Declared::default());
@@ -87,6 +93,9 @@ impl Run<'_> {
         &mut self,
         installation: &Installation,
     ) -> Result<(Built, Workspace), StepError> {
+        if !self.attempt.desired.files.withheld.is_empty() {
+            return Err(StepError::Withheld);
+        }
         let login = self.connect_early();
         self.enter(Step::Source).await?;
         let export = self.cancellable(self.export()).await?;
@@ -99,7 +108,9 @@ impl Run<'_> {
         drop(export);
 
         self.enter(Step::Evaluate).await?;
-        let evaluated = self.cancellable(self.evaluate(&workspace)).await?;
+        let evaluated = self
+            .cancellable(Box::pin(self.evaluate_without_secrets(&workspace)))
+            .await?;
 
         self.enter(Step::Build).await?;
         let build = self.build(evaluated, installation, &workspace);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use kube::ResourceExt;
 
-use super::super::desired::Purpose;
+use super::super::desired::{Desired, Purpose};
 use super::super::install::Installation;
 use super::super::related;
 use super::super::workspace::Workspace;
@@ -28,18 +28,22 @@ impl Run<'_> {
     }
 
     /// Evaluates the system, and its disk layout if the machine is about to be installed.
-    pub(super) async fn evaluate(&self, workspace: &Workspace) -> Result<Evaluated, StepError> {
-        let request = &self.attempt.desired.request;
+    pub(super) async fn evaluate(
+        &self,
+        desired: &Desired,
+        workspace: &Workspace,
+    ) -> Result<Evaluated, StepError> {
+        let request = &desired.request;
         let (root, entry) = (workspace.tree(), workspace.path().join("entry"));
         let tree = Tree {
             root: &root,
             directory: &request.directory,
             entry: &entry,
-            provenance: &self.attempt.desired.provenance(self.revisions),
+            provenance: &desired.provenance(self.revisions),
         };
         let (nix, cached) = (&self.reconciler.nix, self.reconciler.store.state());
         let cached = cached.iter().filter_map(|object| object.0.as_ref().ok());
-        let others = related::outputs(self.configuration, &self.attempt.desired, cached);
+        let others = related::outputs(self.configuration, desired, cached);
         let machine = self.attempt.machine.name_any();
         let attribute = match request.purpose {
             Purpose::Install => request.attribute.clone(),

@@ -43,7 +43,7 @@ impl Run<'_> {
         let workspace = self.create_workspace(export.path()).await?;
         let built = self
             .build(
-                self.evaluate(&workspace).await?,
+                self.evaluate(&self.attempt.desired, &workspace).await?,
                 &Installation::Skip,
                 &workspace,
             )

@@ -172,8 +172,6 @@ impl Case {
     fn snapshot(&self) -> Snapshot {
         let observed = &self.world.observed;
         let (mut cluster, mut status) = (observed.cluster.clone(), self.world.plan().status);
-        // The warning about the default delivery of secrets is no notice.
-        condition::remove(&mut status.conditions, "SecretsProtected");
         if !self.has_quorum {
             let message = "etcd has lost its quorum: 2 of 3 members are unreachable or have no data (cp-02, cp-03); \
                            if they are lost for good, run `nico etcd recover home`";
