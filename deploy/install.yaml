@@ -852,8 +852,8 @@ spec:
                 type: boolean
               deletionProtection:
                 description: |-
-                  Protects the cluster's data. Only `nico delete` resets the hosts. The removal of a node with local
-                  volumes, or of most machines of a role, waits for `nico approve`.
+                  Whether every deletion except that of `nico delete` is refused. Without this field, another deletion resets
+                  the hosts after a backup, if the cluster has no claimed volume.
                 type: boolean
               deliverSshKey:
                 description: |-
@@ -1695,13 +1695,6 @@ spec:
               rule: "!has(self.adopted) || !self.adopted || (self.installMode == 'Never' && !has(self.unsafeSecretsInNixStore))"
             - message: an adopted cluster must list its machines by name, without machineSelector
               rule: "!has(self.adopted) || !self.adopted || (!has(self.controlPlane.machineSelector) && (!has(self.dataPlane) || !has(self.dataPlane.machineSelector)))"
-            - message: >-
-                this change loses deletionProtection and also changes the machines; keep the
-                field, or set it to false
-              rule: >-
-                has(self.deletionProtection) || !has(oldSelf.deletionProtection) ||
-                !oldSelf.deletionProtection || (self.controlPlane == oldSelf.controlPlane &&
-                (!has(oldSelf.dataPlane) || (has(self.dataPlane) && self.dataPlane == oldSelf.dataPlane)))
           status:
             default:
               observedGeneration: -1

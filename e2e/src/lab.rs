@@ -224,6 +224,18 @@ impl Lab {
         Ok(text)
     }
 
+    /// Deletes a cluster with `nico delete`, and waits until it is gone.
+    ///
+    /// # Errors
+    /// When that fails, or takes five minutes.
+    pub async fn delete(&self, cluster: &str) -> Result<()> {
+        self.nico(&["delete", cluster, "--yes"]).await?;
+        let object = format!("kcluster/{cluster}");
+        self.kubectl(&["wait", "--for=delete", &object, "--timeout=300s"])
+            .await
+            .map(drop)
+    }
+
     /// `kubectl`, for its standard output.
     ///
     /// # Errors

@@ -199,7 +199,7 @@ async fn a_cluster_forms_although_a_machine_loses_its_power_meanwhile() -> Resul
             })?;
             is_ready(lab).await?;
             is_one_cluster(lab).await?;
-            lab.kubectl(&["delete", "kcluster", "home", READY]).await?;
+            lab.delete("home").await?;
         }
         Ok(())
     })

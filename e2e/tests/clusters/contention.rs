@@ -60,11 +60,9 @@ async fn two_clusters_of_the_same_second_share_no_machine_and_the_loser_says_wha
         }
 
         // What was taken becomes free, and the other goes on by itself.
-        lab.kubectl(&["delete", "kcluster", &winner, "--timeout=120s"])
-            .await?;
+        lab.delete(&winner).await?;
         condition(&lab.clusters(), loser, conditions::READY, "True").await?;
-        lab.kubectl(&["delete", "kcluster", loser, "--timeout=120s"])
-            .await?;
+        lab.delete(loser).await?;
         lab.assert_nothing_is_left().await
     })
     .await

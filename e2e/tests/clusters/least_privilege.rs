@@ -71,8 +71,7 @@ async fn the_operator_does_its_work_with_the_rights_that_it_is_given_and_needs_a
             "--timeout=300s",
         ];
         lab.kubectl(&ready).await?;
-        lab.kubectl(&["delete", "kcluster", "home", "--timeout=300s"])
-            .await?;
+        lab.delete("home").await?;
         lab.assert_nothing_is_left().await
     })
     .await?;

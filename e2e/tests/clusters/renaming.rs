@@ -85,6 +85,8 @@ async fn a_renamed_worker_leaves_under_its_old_name_before_it_joins_under_the_ne
         set_worker(lab, "nuc").await?;
         let duplicate = reason(&lab.machines(), "nuc", "Ready", "DuplicateHost").await?;
         ensure!(duplicate.message.contains("Machine w-02"), "{duplicate:?}");
+        reason(&lab.clusters(), "home", "Ready", "RemovalNotApproved").await?;
+        lab.nico(&["approve", "home", "--yes"]).await?;
         eventually("w-02 is released", async || {
             let machine = lab.machines().get("w-02").await?;
             Ok(machine.label(labels::CLUSTER).is_none().then_some(()))

@@ -46,8 +46,7 @@ async fn a_run_ends_right_whenever_the_operator_is_killed() -> Result<()> {
             configurations.items.len()
         );
 
-        lab.kubectl(&["delete", "kcluster", "home", "--wait=false"])
-            .await?;
+        lab.nico(&["delete", "home", "--yes"]).await?;
         kill_again_and_again(lab, KILLS[1], &mut random).await?;
         eventually("the cluster is gone", async || {
             Ok(lab

@@ -186,8 +186,7 @@ async fn a_cluster_says_which_of_its_inputs_is_wrong_and_goes_on_once_it_is_righ
 
         lab.apply(&cluster(&url, "cp-01")).await?;
         condition(&clusters, "solo", cluster_conditions::READY, "True").await?;
-        lab.kubectl(&["delete", "kcluster", "solo", "--timeout=120s"])
-            .await?;
+        lab.delete("solo").await?;
         condition(
             &lab.machines(),
             "cp-01",

@@ -73,8 +73,7 @@ async fn exposed_secrets_are_migrated_and_rotated_on_a_running_cluster() -> Resu
         the_support_bundle_has_no_secret(lab, &needles)?;
         planted_secrets_are_found(lab, &needles)?;
 
-        lab.kubectl(&["delete", "kcluster", "home", "--timeout=120s"])
-            .await?;
+        lab.delete("home").await?;
         let found = needles::search_sandbox(sandbox, &needles);
         ensure!(found.is_empty(), "left after the deletion: {found:#?}");
         Ok(())

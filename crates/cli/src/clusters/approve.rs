@@ -1,4 +1,4 @@
-//! `nico approve`: confirms the pending removals or taints of a protected cluster, or a change of critical settings.
+//! `nico approve`: confirms the pending removals or taints of a cluster, or a change of critical settings.
 
 use clap::Args;
 use nico_enrolment::approval::Pending;
@@ -9,9 +9,8 @@ use crate::output::Screen;
 
 /// Approve a removal, a taint, or a critical setting.
 ///
-/// With `deletionProtection`, a change waits if it removes a node with local volumes or most machines of a role, or if
-/// `NoExecute` taints would empty most Nodes. In any
-/// cluster, a commit waits if it changes a setting that cannot be changed node by node. This command lists the
+/// A change waits if it removes a node with local volumes or most machines of a role, if `NoExecute` taints would empty
+/// most Nodes, or if it changes a setting that cannot be changed node by node. This command lists the
 /// consequences, and asks. If the change was a mistake, revert it instead.
 #[derive(Args)]
 pub(crate) struct Arguments {

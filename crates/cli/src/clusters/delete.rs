@@ -59,10 +59,7 @@ async fn cluster(arguments: &Arguments, name: &str) -> anyhow::Result<()> {
     if cluster.spec.adopted {
         return release::release(&management, &cluster, false, arguments.yes).await;
     }
-    if cluster.metadata.deletion_timestamp.is_none()
-        || cluster.is_protected()
-        || cluster.is_deletion_paused()
-    {
+    if cluster.metadata.deletion_timestamp.is_none() || !cluster.is_deletion_confirmed() {
         let statuses = cluster.status.iter();
         let machines = Vec::from_iter(statuses.flat_map(|it| it.applied_machines.keys().cloned()));
         let url = &management.url;
@@ -155,7 +152,7 @@ where
     Ok(())
 }
 
-/// Lets the deletion of a cluster pass its protection and its pause.
+/// Records that a person has confirmed the deletion, which then passes the cluster's protection, pause and volumes.
 pub(super) async fn record_confirmation(
     management: &Management,
     cluster: &KubernetesCluster,

@@ -265,6 +265,19 @@ impl World {
         current.insert(secret.to_owned(), copy);
     }
 
+    /// Approves the removal of these machines, as `nico approve` does.
+    pub fn approve(&mut self, machines: &[&str]) {
+        let annotations = self.observed.cluster.annotations_mut();
+        annotations.insert(labels::APPROVED_REMOVALS.to_owned(), machines.join(" "));
+    }
+
+    /// Confirms the cluster's deletion, as `nico delete` does.
+    pub fn confirm_deletion(&mut self) {
+        let uid = self.observed.uid().to_owned();
+        let annotations = self.observed.cluster.annotations_mut();
+        annotations.insert(labels::DELETION_CONFIRMED.to_owned(), uid);
+    }
+
     fn add_copy(&mut self, of: String, copy: &str) {
         let (uid, created) = (format!("{copy}-uid"), Some(at(1000)));
         let copies = &mut self.observed.secrets.copies;

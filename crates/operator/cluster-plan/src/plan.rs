@@ -34,6 +34,7 @@ use rollout::Move;
 
 pub use exports::*;
 use permitted::approval;
+pub use permitted::taints::declared as declared_taints;
 pub use reported::requeue::Intervals;
 use steps::actions;
 pub use steps::assessment::{Assessment, assess};

@@ -296,6 +296,10 @@ impl Observer {
                 )
                 .await;
             }
+        } else if queries::needs_volumes(&observed)
+            && let KubeconfigState::Published(_) = observed.kubeconfig
+        {
+            observed.workload = self.workload(&observed, kubeconfig.as_ref(), now).await;
         }
         Ok(Some(observed))
     }
@@ -406,7 +410,7 @@ impl Observer {
             version: &version,
             detail,
             // A preview plans with another spec.
-            reads_volumes: self.hosts.is_none() || queries::may_need_approval(observed),
+            reads_volumes: self.hosts.is_none() || queries::needs_volumes(observed),
             skip: &strategy.drain.skip,
             disturbed: (strategy.wait_for_workloads)
                 .map(|_| status.map_or(&[][..], |it| &it.disturbed_workloads)),

@@ -180,7 +180,7 @@ pub async fn annotate<K: Editable>(
     merge(api, name, patch).await
 }
 
-/// Adds machines to those whose removal from a protected cluster is approved.
+/// Adds machines to those whose removal is approved.
 ///
 /// # Errors
 /// If an API request fails.
@@ -190,7 +190,7 @@ pub async fn approve_removals(
     machines: &[String],
 ) -> Result<(), Error> {
     let current = api.get_opt(cluster).await?;
-    if let Some(current) = current.filter(|it| it.spec.deletion_protection) {
+    if let Some(current) = current {
         let mut approved = current.approved_removals();
         approved.extend(machines.iter().map(String::as_str));
         annotate(

@@ -319,7 +319,8 @@ impl Topics {
             _ if notice.reason == SyncReason::ErasureNotApproved.as_str() => return,
             (
                 Some(
-                    ClusterReason::RemovalNotApproved
+                    ClusterReason::DeletionNotConfirmed
+                    | ClusterReason::RemovalNotApproved
                     | ClusterReason::SettingNotApproved
                     | ClusterReason::TaintNotApproved,
                 ),

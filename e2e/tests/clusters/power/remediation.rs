@@ -46,6 +46,13 @@ async fn a_worker_is_restarted_and_once_it_is_confirmed_off_replaced_by_a_spare(
         .await?;
         cluster.nico(&confirm).await?;
         cluster
+            .wait_for("the approval of the only worker's removal", async |it| {
+                ensure!(!it.pending_removals.is_empty(), "{it:?}");
+                Ok(())
+            })
+            .await?;
+        cluster.nico(&["approve", "home", "--yes"]).await?;
+        cluster
             .wait_for("the replacement", async |it| {
                 ensure!(it.applied_machines.keys().eq(["cp-01", "w-02"]), "{it:?}");
                 Ok(())

@@ -226,6 +226,8 @@ pub async fn remove_without_git(cluster: &mut Cluster<'_>) -> Result<()> {
     cluster
         .patch(json!({"dataPlane": {"machines": []}, "rollout": {"maintenance": closed}}))
         .await?;
+    cluster.wait_for_notice("nico approve home").await?;
+    cluster.nico(&["approve", "home", "--yes"]).await?;
     cluster.wait_for_notice("maintenance window").await?;
     cluster.lab.stack.kill_operator();
     let repository = std::path::PathBuf::from(

@@ -52,7 +52,7 @@ fn mistakes() -> Vec<(&'static str, Mistake, Vec<&'static str>)> {
         (
             "lost end of the file",
             Edit(json!({"spec": {"dataPlane": null, "deletionProtection": null}})),
-            vec!["loses deletionProtection"],
+            waits(),
         ),
         ("swapped roles", Edit(swap), waits()),
         (

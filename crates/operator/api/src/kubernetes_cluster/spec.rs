@@ -93,9 +93,7 @@ use crate::remediation::Remediation;
     validation = Rule::new("!has(self.adopted) || !self.adopted || (self.installMode == 'Never' && !has(self.unsafeSecretsInNixStore))")
         .message("an adopted cluster requires installMode: Never, and cannot have unsafeSecretsInNixStore"),
     validation = Rule::new("!has(self.adopted) || !self.adopted || (!has(self.controlPlane.machineSelector) && (!has(self.dataPlane) || !has(self.dataPlane.machineSelector)))")
-        .message("an adopted cluster must list its machines by name, without machineSelector"),
-    validation = Rule::new("has(self.deletionProtection) || !has(oldSelf.deletionProtection) || !oldSelf.deletionProtection || (self.controlPlane == oldSelf.controlPlane && (!has(oldSelf.dataPlane) || (has(self.dataPlane) && self.dataPlane == oldSelf.dataPlane)))")
-        .message("this change loses deletionProtection and also changes the machines; keep the field, or set it to false")
+        .message("an adopted cluster must list its machines by name, without machineSelector")
 )]
 #[serde(rename_all = "camelCase")]
 pub struct KubernetesClusterSpec {
@@ -184,8 +182,8 @@ pub struct KubernetesClusterSpec {
     /// This field cannot be changed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub adopted: bool,
-    /// Protects the cluster's data. Only `nico delete` resets the hosts. The removal of a node with local
-    /// volumes, or of most machines of a role, waits for `nico approve`.
+    /// Whether every deletion except that of `nico delete` is refused. Without this field, another deletion resets
+    /// the hosts after a backup, if the cluster has no claimed volume.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub deletion_protection: bool,
     /// Pauses the rollout. Updates in progress are completed.

@@ -110,8 +110,10 @@ pub struct View {
     pub skipped: BTreeSet<String>,
     /// The PersistentVolumes that have yet to be detached from each Node whose Pods are evicted, by Node name.
     pub attached: BTreeMap<String, BTreeSet<String>>,
-    /// The volumes that exist on only one Node, by Node name. Read only while a removal may need an approval.
+    /// The volumes that exist on only one Node, by Node name. Read only while a removal or a deletion depends on them.
     pub local_volumes: Option<BTreeMap<String, Vec<LocalVolume>>>,
+    /// The claim of each PersistentVolume that has one, as `NAMESPACE/NAME`. Read together with `local_volumes`.
+    pub claimed_volumes: Option<Vec<String>>,
     /// The API's message for each Pod whose last eviction was refused, by the Pod's uid.
     pub refused_evictions: BTreeMap<String, String>,
     /// More about the Pods of the Nodes that are being drained, and about the workloads that drains have disturbed.

@@ -102,17 +102,18 @@ pub fn unlocks_to_test(observed: &Observed, now: Timestamp) -> Vec<MachineName> 
     }
 }
 
-/// Whether a machine of a protected cluster is leaving, or no longer matches its selector.
-pub fn may_need_approval(observed: &Observed) -> bool {
-    observed.cluster.spec.deletion_protection && {
-        let inventory = Inventory::of(observed);
-        let selection = selection::select(&inventory);
-        let planes = [&selection.control_plane, &selection.workers];
-        planes
-            .iter()
-            .any(|it| !it.kept.is_empty() || !it.replaced.is_empty())
-            || !leaving(&inventory, &selection).is_empty()
+/// Whether a deletion depends on the cluster's volumes, or a machine is leaving or no longer matches its selector.
+pub fn needs_volumes(observed: &Observed) -> bool {
+    if observed.cluster.metadata.deletion_timestamp.is_some() {
+        return super::steps::deletion::is_conditional(observed);
     }
+    let inventory = Inventory::of(observed);
+    let selection = selection::select(&inventory);
+    let planes = [&selection.control_plane, &selection.workers];
+    planes
+        .iter()
+        .any(|it| !it.kept.is_empty() || !it.replaced.is_empty())
+        || !leaving(&inventory, &selection).is_empty()
 }
 
 /// Whether an operation is not finished, or its node has not passed the health check yet.

@@ -463,6 +463,7 @@ fn the_configuration_of_a_deleted_machine_is_deleted_and_the_total_is_unchanged(
     )
     .applied();
     world.observed.machines.remove(&name("w-02"));
+    world.approve(&["w-02"]);
     // w-02 is not removed until the Nodes can be listed, because it may still have a Node to delete.
     assert_eq!(action_names(&world), ["stage cp-01", "stage w-01"]);
     world.observed.workload = reachable(vec![]);
@@ -503,6 +504,7 @@ fn working_nodes_stay_if_several_machines_are_deleted() {
             .observed
             .machines
             .retain(|it, _| !deleted.contains(&it.as_str()));
+        world.approve(deleted);
         assert_eq!(
             action_names(&world).contains(&"drain w-01".to_owned()),
             leaves,

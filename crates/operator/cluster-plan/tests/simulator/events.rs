@@ -249,6 +249,8 @@ pub(crate) enum Event {
     },
     DeleteCluster(usize),
     Upkeep(usize, Upkeep),
+    /// A user approves the removals, taints and deletions that wait for that.
+    ApproveLosses,
     /// All clusters get failure domains.
     UseRacks,
     /// All clusters get the settings that `nico init` writes.

@@ -344,6 +344,7 @@ impl World {
         });
         Workload::Reachable(View {
             local_volumes: None,
+            claimed_volumes: Some(cluster.workloads.claims().collect()),
             pods,
             all_pods: None,
             removed_apis: vec![],

@@ -90,6 +90,10 @@ impl Subject<'_> {
         concerns.min_by_key(|it| summaries.iter().position(|kind| *kind == it.condition))
     }
 
+    fn unconfirmed_deletion(&self) -> Option<&Concern> {
+        self.concern(ClusterReason::DeletionNotConfirmed)
+    }
+
     /// Returns a `nico` command line about the object `name`, in backticks.
     fn command(&self, verb: &str, name: &str) -> String {
         match self.report.namespace.as_str() {
@@ -132,6 +136,9 @@ impl Subject<'_> {
         let is_idle = self.lanes.iter().all(|it| it.status != Status::Running);
         match (&report.rollout, report.running()) {
             _ if self.cluster.is_deletion_paused() => "the deletion is paused".to_owned(),
+            _ if self.unconfirmed_deletion().is_some() => {
+                "the deletion waits for a confirmation".to_owned()
+            }
             _ if self.is_deleted() => with("deleting the cluster".to_owned()),
             _ if report.phase.is_none() => "waiting for the operator".to_owned(),
             (_, None) if has_failed => "the creation of the cluster has stopped".to_owned(),
@@ -204,7 +211,9 @@ impl Subject<'_> {
         let nodes = format!("{ready} of {total} nodes are ready");
         let members = || report.members();
         match report.running() {
-            _ if self.cluster.is_deletion_paused() => "no further host is reset".to_owned(),
+            _ if self.cluster.is_deletion_paused() || self.unconfirmed_deletion().is_some() => {
+                "no further host is reset".to_owned()
+            }
             _ if self.is_deleted() => "the cluster is being shut down".to_owned(),
             _ if self.stop().is_some() => nodes,
             _ if self.concern(ClusterReason::EtcdQuorumLost).is_some() => {

@@ -53,7 +53,7 @@ pub(super) async fn read(
         view.etcd_objects = members.iter().filter_map(k0s::summary).collect();
     }
     if query.reads_volumes {
-        view.local_volumes = Some(volumes::read(client, &list).await?);
+        volumes::read(client, &list, &mut view).await?;
     }
     if query.detail == Detail::Rollout {
         view.not_ready = not_ready(client).await?;

@@ -1,4 +1,4 @@
-//! Finds the PersistentVolumes that exist on only one Node.
+//! Finds the PersistentVolumes that are claimed, and those that exist on only one Node.
 
 use std::collections::BTreeMap;
 
@@ -7,36 +7,43 @@ use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
 
 use super::placement::selects;
-use crate::observed::LocalVolume;
+use crate::observed::{LocalVolume, View};
 
-/// Returns the local volumes by Node name.
+/// Adds the claimed volumes and the local ones to `view`.
 pub(super) async fn read(
     client: &Client,
     nodes: &[Node],
-) -> Result<BTreeMap<String, Vec<LocalVolume>>, kube::Error> {
+    view: &mut View,
+) -> Result<(), kube::Error> {
     let volumes = Api::<PersistentVolume>::all(client.clone());
-    let mut by_node = BTreeMap::<_, Vec<_>>::new();
+    let (mut claims, mut by_node) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
     for volume in volumes.list(&ListParams::default()).await? {
+        claims.extend(claim_of(&volume));
         if let Some((node, volume)) = locate(volume, nodes) {
             by_node.entry(node).or_default().push(volume);
         }
     }
-    Ok(by_node)
+    (view.claimed_volumes, view.local_volumes) = (Some(claims), Some(by_node));
+    Ok(())
+}
+
+fn claim_of(volume: &PersistentVolume) -> Option<String> {
+    let claim = volume.spec.as_ref()?.claim_ref.as_ref()?;
+    let [namespace, name] =
+        [&claim.namespace, &claim.name].map(|it| it.as_deref().unwrap_or_default());
+    Some(format!("{namespace}/{name}"))
 }
 
 /// The node affinity is what local volumes of all kinds have in common, including those of CSI drivers for LVM and ZFS.
 fn locate(volume: PersistentVolume, nodes: &[Node]) -> Option<(String, LocalVolume)> {
-    let spec = volume.spec?;
-    let (claim, terms) = (
-        spec.claim_ref?,
-        spec.node_affinity?.required?.node_selector_terms,
-    );
+    let (claim, spec) = (claim_of(&volume)?, volume.spec?);
+    let terms = spec.node_affinity?.required?.node_selector_terms;
     let mut eligible = nodes
         .iter()
         .filter(|node| terms.iter().any(|it| selects(it, node)));
     let node = eligible.next().filter(|_| eligible.next().is_none())?;
     let volume = LocalVolume {
-        claim: format!("{}/{}", claim.namespace?, claim.name?),
+        claim,
         path: spec
             .local
             .map(|it| it.path)

@@ -303,6 +303,7 @@ impl Scenario {
         let mut interval = tokio::time::interval(POLL);
         loop {
             interval.tick().await;
+            lab.approve_removals("home").await;
             let is_done = match baseline {
                 Some(baseline) => {
                     // The cheap check fails on most polls, which saves the full comparison.

@@ -1,11 +1,11 @@
 //! Tests that deleting a cluster releases its machines.
 
-use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::api::core::v1::{PersistentVolume, Secret};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::Api;
-use kube::api::{DeleteParams, Patch, PatchParams};
-use nico_api::NixosConfiguration;
+use kube::api::{DeleteParams, Patch, PatchParams, PostParams};
 use nico_api::kubernetes_cluster::{Phase, conditions as kind};
+use nico_api::{KubernetesCluster, NixosConfiguration};
 use serde_json::json;
 
 use crate::creation::{FIVE, home};
@@ -13,11 +13,35 @@ use crate::lab::{Lab, eventually};
 use crate::machine_layer::MINIMAL;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_deleted_cluster_leaves_nothing_behind() {
+async fn a_deleted_cluster_with_a_volume_waits_for_a_confirmation_and_then_leaves_nothing_behind() {
     let lab = Lab::start(&FIVE).await;
     let _operator = lab.operator().await;
     lab.create("home", home()).await;
     lab.condition("home", kind::READY, "True").await;
+
+    // A network volume is on no node, and the resets would still lose it.
+    let volume = json!({"metadata": {"name": "orders"}, "spec": {
+        "capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"],
+        "nfs": {"server": "192.0.2.1", "path": "/orders"},
+        "claimRef": {"namespace": "shop", "name": "orders"},
+    }});
+    let volumes = Api::<PersistentVolume>::all(lab.nodes().into_client());
+    let volume = serde_json::from_value(volume).unwrap();
+    volumes
+        .create(&PostParams::default(), &volume)
+        .await
+        .unwrap();
+    let clusters: Api<KubernetesCluster> = lab.api();
+    clusters
+        .delete("home", &DeleteParams::default())
+        .await
+        .unwrap();
+    let message = lab
+        .reason("home", kind::READY, "DeletionNotConfirmed")
+        .await;
+    assert_eq!(message, "the cluster has volumes, claimed by shop/orders");
+    assert!(lab.layer.log().iter().all(|(_, it)| it != MINIMAL));
+
     lab.delete("home").await;
     lab.gone("home").await;
     lab.assert_nothing_is_left().await;

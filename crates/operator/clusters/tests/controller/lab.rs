@@ -366,8 +366,27 @@ impl Lab {
         list.iter().map(ResourceExt::name_any).collect()
     }
 
+    /// Approves the removals that wait, as `nico approve` does, and returns the status that has listed them.
+    pub(crate) async fn approve_removals(&self, name: &str) -> KubernetesClusterStatus {
+        let cluster = self.api::<KubernetesCluster>().get_opt(name).await;
+        let cluster = cluster.unwrap().unwrap_or_default();
+        let status = cluster.status.clone().unwrap_or_default();
+        if !status.pending_removals.is_empty() {
+            let mut approved = cluster.approved_removals();
+            approved.extend(status.pending_removals.iter().map(|it| &*it.machine));
+            let approved = Vec::from_iter(approved).join(" ");
+            self.annotate::<KubernetesCluster>(name, nico_api::labels::APPROVED_REMOVALS, approved)
+                .await;
+        }
+        status
+    }
+
+    /// Deletes a cluster as `nico delete` does.
     pub(crate) async fn delete(&self, cluster: &str) {
         let clusters: Api<KubernetesCluster> = self.api();
+        let uid = clusters.get(cluster).await.unwrap().uid().unwrap();
+        self.annotate::<KubernetesCluster>(cluster, nico_api::labels::DELETION_CONFIRMED, uid)
+            .await;
         clusters
             .delete(cluster, &kube::api::DeleteParams::default())
             .await

@@ -43,7 +43,7 @@ async fn select(lab: &Lab, plane: &str, role: &str, expected: &[&str]) -> String
         TIMEOUT,
         &format!("{expected:?} are the cluster"),
         async || {
-            let status = lab.status("home").await;
+            let status = lab.approve_removals("home").await;
             let is_healthy = condition::is_true(&status.conditions, kind::READY)
                 && status.applied_machines.keys().eq(expected)
                 && lab.claims().await.keys().eq(expected);

@@ -1,6 +1,6 @@
   # A commit that changes only these is not evaluated. Add the directories of your applications.
   ignoredPaths: [manifests, README.md, renovate.json, .github, .forgejo, .gitea]
-  # Only `nico delete` erases the cluster, and a removal that loses data waits for `nico approve`.
+  # Every deletion except that of `nico delete` is refused.
   deletionProtection: true
   # A host that a commit has cut off reboots once, if its rollback does not restore its network.
   rebootAfterLockout: true

@@ -65,12 +65,6 @@ pub async fn check(
         let findings = check_remote(fleet, directory, &source, manifests).await;
         findings.into_iter().for_each(&mut report);
     }
-    if !cluster.spec.deletion_protection {
-        report(Finding::Warning(
-            "a prune, `kubectl apply --force` or a wrong edit would remove machines without a question; add \
-             `deletionProtection: true` to the cluster's spec".to_owned(),
-        ));
-    }
     if !cluster.spec.reboot_after_lockout {
         report(Finding::Warning(
             "a firewall rule or a bridge that locks NICO out can survive its rollback; add \

@@ -22,6 +22,7 @@ use nico_cluster_plan::observed::{
 };
 use nico_cluster_plan::plan::Plan;
 use nico_cluster_plan::plan::configuration::without_user_fields;
+use nico_cluster_plan::plan::declared_taints;
 use nico_cluster_plan::plan::inventory::Inventory;
 use nico_cluster_plan::plan::readiness::has_run;
 use nico_cluster_plan::role::Role;
@@ -70,9 +71,22 @@ impl<'a> World<'a> {
         expected: &'a BTreeMap<MachineName, Expected>,
         now: Timestamp,
     ) -> Self {
+        let machines = observed.machines.keys().map(ToString::to_string);
+        let configured = observed
+            .configurations
+            .values()
+            .map(|it| it.spec.machine_ref.name.clone());
+        let taints = observed.machines.iter().flat_map(|(name, it)| {
+            it.spec
+                .node
+                .iter()
+                .flat_map(|settings| declared_taints(name, settings))
+        });
+        let approved = Vec::from_iter(machines.chain(configured).chain(taints)).join(" ");
         let cluster = &mut observed.cluster;
+        (cluster.annotations_mut()).insert(labels::APPROVED_REMOVALS.to_owned(), approved);
         (cluster.spec.paused, cluster.spec.remediation) = (false, None);
-        (cluster.spec.deletion_protection, cluster.spec.backup) = (false, None);
+        cluster.spec.backup = None;
         if let Some(strategy) = &mut cluster.spec.rollout {
             strategy.wait_for_workloads = None;
         }

@@ -1,4 +1,4 @@
-//! Decides which removals from a protected cluster wait for a user's approval.
+//! Decides which removals wait for a user's approval.
 //!
 //! While one waits, the cluster acts as if it were paused, and claims no new machine. Any change of the members would
 //! be rolled out to every node, and reverting the edit would then be a second rollout.
@@ -35,8 +35,7 @@ pub(crate) fn removals_to_check(observed: &Observed) -> Vec<MachineName> {
 
 /// The machines of an adopted cluster are never reset.
 fn applies(observed: &Observed) -> bool {
-    let spec = &observed.cluster.spec;
-    spec.deletion_protection && !spec.adopted && observed.restore.is_none()
+    !observed.cluster.spec.adopted && observed.restore.is_none()
 }
 
 /// The role in which a machine runs, unless its reset has begun.

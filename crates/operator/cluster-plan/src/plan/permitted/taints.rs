@@ -21,14 +21,14 @@ fn names<'a>(machine: &MachineName, taints: impl IntoIterator<Item = &'a Taint>)
 }
 
 /// The names of the evicting taints that a machine declares.
-pub(super) fn declared(machine: &MachineName, settings: &NodeSettings) -> Vec<String> {
+pub fn declared(machine: &MachineName, settings: &NodeSettings) -> Vec<String> {
     names(machine, &settings.taints)
 }
 
 /// The taints that wait for an approval, because more than half of the Nodes that take ordinary Pods would have one.
 pub(crate) fn pending(cluster: &KubernetesCluster, machines: &[MachineState]) -> Vec<String> {
     let (mut pending, mut emptied, mut left) = (vec![], 0, 0);
-    for machine in machines.iter().filter(|_| cluster.spec.deletion_protection) {
+    for machine in machines {
         let (Some(node), settings) = (&machine.observed_node, &machine.placement.node) else {
             continue;
         };

@@ -201,7 +201,7 @@ pub fn while_deleting(
     deletion: &Deletion,
     now: Timestamp,
 ) -> KubernetesClusterStatus {
-    let ready = ConditionState::new(false, Reason::Deleting, &*deletion.message);
+    let ready = ConditionState::new(false, deletion.reason, &*deletion.message);
     KubernetesClusterStatus {
         phase: Some(Phase::Deleting),
         observed_generation: observed.cluster.metadata.generation,

@@ -12,7 +12,7 @@ use nico_api::duration::has_elapsed;
 use nico_api::etcd_backup::{LastBackup, Trigger};
 use nico_api::kubernetes_cluster::Change;
 use nico_api::reason::ClusterReason as Reason;
-use nico_api::{EtcdBackup, NixosConfiguration, labels};
+use nico_api::{EtcdBackup, labels};
 
 use crate::action::Action;
 use crate::observed::Observed;
@@ -91,14 +91,10 @@ pub(super) fn missing(observed: &Observed, change: Trigger, since: Timestamp) ->
     })
 }
 
-/// Like [`awaited`], for the removal of a control plane node from a protected cluster. The change of the members has
+/// Like [`awaited`], for the removal of a control plane node. The change of the members has
 /// started a rollout, and a backup since then counts for an hour.
 pub(crate) fn before_removal(observed: &Observed, now: Timestamp) -> Option<String> {
-    let cluster = &observed.cluster;
-    let status = cluster
-        .status
-        .as_ref()
-        .filter(|_| cluster.spec.deletion_protection)?;
+    let status = observed.cluster.status.as_ref()?;
     let started = status
         .rollout
         .as_ref()
@@ -145,33 +141,15 @@ pub(super) fn scheduled(observed: &Observed, now: Timestamp) -> Option<Action> {
     request(observed, Trigger::Schedule, now).filter(|_| is_due)
 }
 
-/// The request and the message of a deletion that waits for its backup. A cluster whose API has never responded has
-/// nothing to lose, and the deletion of an adopted one changes no host.
-pub(crate) fn before_deletion(
-    observed: &Observed,
-    now: Timestamp,
-) -> Option<(Option<Action>, String)> {
+/// What a deletion waits for if etcd has not been backed up since it was requested.
+pub(super) fn before_deletion(observed: &Observed) -> Option<String> {
     let cluster = &observed.cluster;
+    let deleted = cluster.metadata.deletion_timestamp.as_ref()?.0;
     let is_skipped = cluster
         .annotations()
         .get(labels::SKIP_BACKUP)
         .is_some_and(|it| it == "true");
-    let mut configurations = observed.configurations.values();
-    let has_begun = observed.configurations.is_empty()
-        || configurations.any(NixosConfiguration::is_removal_approved);
-    let has_data = observed.has_responded() || last_status(observed).revision.is_some();
-    if is_skipped || has_begun || !has_data || cluster.spec.adopted {
-        return None;
-    }
-    let deleted = cluster.metadata.deletion_timestamp.as_ref()?.0;
-    let mut message = awaited(observed, Trigger::Deletion, deleted)?;
-    if last_failure(observed).is_some() {
-        message += &format!(
-            "; to go on without it, run `nico delete {} --skip-backup`",
-            observed.name()
-        );
-    }
-    Some((request(observed, Trigger::Deletion, now), message))
+    missing(observed, Trigger::Deletion, deleted).filter(|_| !is_skipped)
 }
 
 /// The value of `status.lastBackup`.

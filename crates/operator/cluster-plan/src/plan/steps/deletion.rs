@@ -1,19 +1,22 @@
 //! Actions for a cluster that is being deleted.
 //!
-//! After a backup, if the spec asks for one, the workers' configurations are deleted, then those of the control plane nodes. Each machine
+//! After a backup, the workers' configurations are deleted, then those of the control plane nodes. Each machine
 //! is released once its configuration is gone. The Secrets are deleted only after that, because
 //! resetting a machine may still need them, and the finalizer is removed last. The steps are derived
 //! from the objects that exist, not from the status, so the cleanup is complete no matter what state
 //! the cluster was in when it was deleted.
 //!
 //! No host is reset if the cluster is protected or paused, until a user has confirmed the deletion, nor while NICO runs on one.
+//! A deletion that no user has confirmed also waits unless NICO has seen that it loses nothing.
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
+use nico_api::etcd_backup::Trigger;
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::conditions::READY;
 use nico_api::operator::MOVE_ADVICE;
-use nico_api::{Machine, NixosConfiguration, condition};
+use nico_api::reason::ClusterReason as Reason;
+use nico_api::{EtcdBackup, Machine, NixosConfiguration, condition};
 
 use super::{backups, secret_actions};
 use crate::action::Action;
@@ -22,8 +25,11 @@ use crate::observed::{KubeconfigState, Observed, OwnedSecret, Workload};
 use crate::plan::desired::leaving::leaving;
 use crate::plan::desired::proven;
 use crate::plan::desired::selection::Selection;
+use crate::plan::known::history::last_status;
 use crate::plan::known::inventory::Inventory;
+use crate::plan::known::listing::list;
 use crate::plan::known::place::role_of;
+use crate::plan::known::readiness::has_run;
 use crate::role::Role;
 
 /// The next actions of a deletion, and its status message.
@@ -33,6 +39,25 @@ pub struct Deletion {
     pub actions: Vec<Action>,
     /// The progress of the deletion, for the `Ready` condition.
     pub message: String,
+    /// The reason of that condition.
+    pub reason: Reason,
+}
+
+impl Deletion {
+    fn new(actions: Vec<Action>, message: impl Into<String>) -> Self {
+        Self {
+            actions,
+            message: message.into(),
+            reason: Reason::Deleting,
+        }
+    }
+
+    fn not_confirmed(actions: Vec<Action>, cause: String) -> Self {
+        Self {
+            reason: Reason::DeletionNotConfirmed,
+            ..Self::new(actions, cause)
+        }
+    }
 }
 
 /// Plans the next actions for a cluster that is being deleted.
@@ -45,23 +70,14 @@ pub fn next(inventory: &Inventory<'_>, now: Timestamp) -> Deletion {
         view.configuration.is_some() && view.machine.is_some_and(Machine::runs_nico)
     });
     if let Some((name, _)) = own_host.filter(|_| !observed.cluster.spec.adopted) {
-        return Deletion {
-            actions: vec![],
-            message: format!("NICO runs on {name}; {MOVE_ADVICE}"),
-        };
+        return Deletion::new(vec![], format!("NICO runs on {name}; {MOVE_ADVICE}"));
     }
     if let Some(restore) = &observed.restore {
         let message = format!("waiting for the end of EtcdRestore {}", restore.name_any());
-        return Deletion {
-            actions: vec![],
-            message,
-        };
+        return Deletion::new(vec![], message);
     }
-    if let Some((request, message)) = backups::before_deletion(observed, now) {
-        return Deletion {
-            actions: Vec::from_iter(request),
-            message,
-        };
+    if let Some(deletion) = before_first_reset(observed, now) {
+        return deletion;
     }
     let mut actions = secret_actions::set_owners(observed);
     actions.extend(releases(inventory));
@@ -82,23 +98,92 @@ pub fn next(inventory: &Inventory<'_>, now: Timestamp) -> Deletion {
                 .iter()
                 .filter_map(|configuration| delete(configuration)),
         );
-        return Deletion {
-            actions,
-            message: waiting(observed, to_delete, later),
-        };
+        return Deletion::new(actions, waiting(observed, to_delete, later));
     }
     if inventory.iter().any(|(_, view)| view.claim.is_some()) {
-        return Deletion {
-            actions,
-            message: "releasing machines".to_owned(),
-        };
+        return Deletion::new(actions, "releasing machines");
     }
     actions.extend(delete_secrets(observed));
     actions.push(Action::RemoveFinalizer);
-    Deletion {
-        actions,
-        message: "all machines are released".to_owned(),
+    Deletion::new(actions, "all machines are released")
+}
+
+/// Whether the next step would reset a host, and no reset is under way. The deletion of an adopted cluster changes no host.
+fn would_begin_reset(observed: &Observed) -> bool {
+    let mut configurations = observed.configurations.values();
+    !observed.cluster.spec.adopted
+        && !observed.configurations.is_empty()
+        && !configurations.any(NixosConfiguration::is_removal_approved)
+}
+
+fn has_served(observed: &Observed) -> bool {
+    observed.has_responded() || last_status(observed).revision.is_some()
+}
+
+/// Whether the deletion may go on only if it loses nothing. A host that has run may have data, even if the API is silent.
+pub(crate) fn is_conditional(observed: &Observed) -> bool {
+    !observed.cluster.is_deletion_confirmed()
+        && would_begin_reset(observed)
+        && (has_served(observed) || observed.configurations.values().any(has_run))
+}
+
+/// What the deletion waits for before it resets a host.
+fn before_first_reset(observed: &Observed, now: Timestamp) -> Option<Deletion> {
+    let is_conditional = is_conditional(observed);
+    let wants_backup = observed.cluster.spec.backup.is_some();
+    if is_conditional && let Some(cause) = volumes_at_stake(observed) {
+        return Some(Deletion::not_confirmed(vec![], cause));
     }
+    if !(is_conditional || wants_backup && would_begin_reset(observed) && has_served(observed)) {
+        return None;
+    }
+    let message = backups::before_deletion(observed)?;
+    let request = Vec::from_iter(backups::request(observed, Trigger::Deletion, now));
+    Some(match backups::last_failure(observed) {
+        None => Deletion::new(request, message),
+        Some(_) if wants_backup => {
+            let name = observed.name();
+            Deletion::new(
+                request,
+                format!("{message}; to go on without it, run `nico delete {name} --skip-backup`"),
+            )
+        }
+        Some(_) => Deletion::not_confirmed(request, message),
+    })
+}
+
+/// Why the deletion could lose a volume; `None` only if NICO has seen that none is claimed.
+fn volumes_at_stake(observed: &Observed) -> Option<String> {
+    let view = observed.workload.view();
+    match view.and_then(|it| it.claimed_volumes.as_deref()) {
+        // A deletion in the foreground takes the kubeconfig away once the resets have begun.
+        None if has_been_cleared(observed) => None,
+        None => Some(
+            "NICO cannot see whether the cluster has volumes, because its API does not respond"
+                .to_owned(),
+        ),
+        Some([]) => None,
+        Some(claims) => Some(format!(
+            "the cluster has volumes, claimed by {}",
+            list(claims)
+        )),
+    }
+}
+
+/// Whether NICO has seen that no volume is claimed, and nothing else since. Only then does it ask for the deletion's backup.
+fn has_been_cleared(observed: &Observed) -> bool {
+    let deleted = observed
+        .cluster
+        .metadata
+        .deletion_timestamp
+        .as_ref()
+        .map(|it| it.0);
+    let is_own =
+        |it: &EtcdBackup| it.spec.trigger == Trigger::Deletion && Some(it.time()) >= deleted;
+    let conditions = last_status(observed).conditions;
+    let ready = condition::find(&conditions, nico_api::kubernetes_cluster::conditions::READY);
+    ready.is_some_and(|it| it.reason == Reason::Deleting.as_str())
+        && observed.backups.iter().any(|it| it.is_good() && is_own(it))
 }
 
 /// The deletion of a cluster whose hosts keep running. The claims and Secrets stay, so that a new cluster with this name
@@ -108,7 +193,7 @@ fn without_resets(observed: &Observed) -> Option<Deletion> {
     let finish = |mut actions: Vec<Action>, cause: &str| {
         actions.push(Action::RemoveFinalizer);
         let message = format!("{cause}, so the hosts keep running");
-        Some(Deletion { actions, message })
+        Some(Deletion::new(actions, message))
     };
     if observed.is_deleted_indirectly {
         return finish(vec![], "the namespace or the CRD is being deleted");
@@ -132,10 +217,9 @@ fn without_resets(observed: &Observed) -> Option<Deletion> {
     if cluster.is_protected() {
         return finish(actions, "the deletion is not confirmed");
     }
-    cluster.is_deletion_paused().then(|| Deletion {
-        actions,
-        message: "no host is reset while the cluster is paused".to_owned(),
-    })
+    cluster
+        .is_deletion_paused()
+        .then(|| Deletion::new(actions, "no host is reset while the cluster is paused"))
 }
 
 /// Releases the machines that no longer have a configuration of the cluster.
@@ -237,9 +321,11 @@ pub(crate) fn release_unlisted(inventory: &Inventory<'_>, selection: &Selection)
 #[cfg(test)]
 mod tests {
     use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+    use serde_json::{from_value, json};
 
     use super::*;
     use crate::fixtures::World;
+    use crate::observed::View;
 
     fn deleted(world: &mut World) -> Vec<String> {
         next(&Inventory::of(&world.observed), Timestamp::UNIX_EPOCH)
@@ -250,6 +336,7 @@ mod tests {
                 Action::Release { machine, .. } => format!("release {machine}"),
                 Action::DeleteSecret { name, .. } => format!("delete {name}"),
                 Action::StopReset { machine, .. } => format!("stop {machine}"),
+                Action::RequestBackup(_) => "back up".to_owned(),
                 Action::RemoveFinalizer => "finish".to_owned(),
                 other => panic!("{other:?}"),
             })
@@ -261,6 +348,7 @@ mod tests {
         let mut world = World::of_one_control_plane_and_one_worker()
             .applied()
             .with_secrets();
+        world.confirm_deletion();
         assert_eq!(deleted(&mut world), ["remove w-01"]);
         world.start_removal("w-01");
         assert_eq!(deleted(&mut world), [""; 0]);
@@ -301,6 +389,55 @@ mod tests {
             assert_eq!(confirm(&mut world, &uid), ["remove w-01"]);
             world.start_removal("w-01");
             assert_eq!(confirm(&mut world, "the UID of an earlier cluster"), during);
+        }
+    }
+
+    #[test]
+    fn a_deletion_without_a_confirmation_needs_a_backup_and_no_claimed_volume() {
+        let (waits, goes_on) = (Reason::DeletionNotConfirmed, Reason::Deleting);
+        for (claims, backup, expected, reason) in [
+            (None, Some("Succeeded"), None, waits),
+            (
+                Some(vec!["shop/orders".to_owned()]),
+                Some("Succeeded"),
+                None,
+                waits,
+            ),
+            (Some(vec![]), None, Some("back up"), goes_on),
+            (Some(vec![]), Some("Running"), None, goes_on),
+            (Some(vec![]), Some("Failed"), Some("back up"), waits),
+            (
+                Some(vec![]),
+                Some("Succeeded"),
+                Some("remove w-01"),
+                goes_on,
+            ),
+        ] {
+            let mut world = World::of_one_control_plane_and_one_worker()
+                .applied()
+                .with_secrets();
+            let (observed, now) = (&mut world.observed, Timestamp::UNIX_EPOCH);
+            observed.cluster.metadata.deletion_timestamp = Some(Time(now));
+            observed.workload = Workload::Reachable(View {
+                claimed_volumes: claims,
+                ..View::default()
+            });
+            observed.backups.extend(backup.map(|phase| EtcdBackup {
+                status: from_value(json!({"phase": phase, "startedAt": Time(now)})).unwrap(),
+                ..EtcdBackup::request(&observed.cluster, Trigger::Deletion, now)
+            }));
+            assert_eq!(
+                next(&Inventory::of(observed), now).reason,
+                reason,
+                "{backup:?}"
+            );
+            assert_eq!(deleted(&mut world), Vec::from_iter(expected), "{backup:?}");
+
+            // Only a deletion that was free to reset hosts goes on when the API falls silent.
+            world.observed.cluster.status = Some(world.plan().status);
+            world.observed.workload = Workload::NotQueried;
+            let resets = deleted(&mut world) == ["remove w-01"];
+            assert_eq!(resets, expected == Some("remove w-01"), "{backup:?}");
         }
     }
 

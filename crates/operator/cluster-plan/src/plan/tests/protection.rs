@@ -9,14 +9,13 @@ use super::{action_names, condition, home};
 use crate::action::Action;
 use crate::fixtures::{World, by_label, name, named};
 
-/// A protected cluster whose workers were not selected in the order of their names.
-fn protected() -> World {
+/// A cluster whose workers were not selected in the order of their names.
+fn running() -> World {
     let (workers, all) = (["w-01", "w-03", "w-02"], ["cp-01", "w-01", "w-02", "w-03"]);
     let mut world = World::new(named(&["cp-01"]), Some(named(&workers)), &all)
         .applied()
         .with_secrets();
     world.join();
-    world.observed.cluster.spec.deletion_protection = true;
     assert_eq!(scale(&mut world, 3), [""; 0]);
     world
 }
@@ -42,19 +41,17 @@ fn scale(world: &mut World, count: i32) -> Vec<String> {
 
 #[test]
 fn most_of_a_role_waits_and_a_revert_leaves_no_trace() {
-    assert_eq!(scale(&mut protected(), 2), [""; 0]);
-    let mut world = protected();
+    assert_eq!(scale(&mut running(), 2), [""; 0]);
+    let mut world = running();
     let before = world.plan();
     assert_eq!(scale(&mut world, 1), ["w-02", "w-03"]);
     assert_eq!(scale(&mut world, 3), [""; 0]);
     assert_eq!(world.plan(), before);
-    world.observed.cluster.spec.deletion_protection = false;
-    assert_eq!(scale(&mut world, 0), [""; 0]);
 }
 
 #[test]
 fn a_volume_counts_until_its_removal_is_approved_and_an_approval_covers_one_edit() {
-    let mut world = protected();
+    let mut world = running();
     let host = Inspection {
         volumes: vec!["/photos".to_owned()],
         ..Inspection::default()

@@ -76,8 +76,11 @@ fn a_duplicate_is_not_claimed_and_the_status_names_the_other_machine() {
 #[test]
 fn a_machine_does_not_wait_for_its_own_new_name_as_a_replacement() {
     let missing = "MachinesMissing".to_owned();
-    assert!(!blockers(&listed_as_nuc("SHA256:w-01")).contains(&missing));
-    assert!(blockers(&listed_as_nuc("SHA256:another")).contains(&missing));
+    for (host_key, waits) in [("SHA256:w-01", false), ("SHA256:another", true)] {
+        let mut world = listed_as_nuc(host_key);
+        world.approve(&["w-01"]);
+        assert_eq!(blockers(&world).contains(&missing), waits);
+    }
 }
 
 #[test]
@@ -87,6 +90,7 @@ fn a_control_plane_node_leaves_for_its_new_name_unless_it_is_the_only_one() {
         (&["cp-01"], &[]),
     ] {
         let mut world = with_new_name(control_plane, "cp-01", "SHA256:cp-01");
+        world.approve(&["cp-01"]);
         // The remaining machines already run the new `cluster.nix`.
         let desired = assess(&Inventory::of(&world.observed), at(1000)).desired;
         for (machine, configuration) in desired {

@@ -1,16 +1,39 @@
 //! Invariants of removing machines from a running cluster.
 
+use k8s_openapi::jiff::Timestamp;
 use nico_api::names::MachineName;
 use nico_cluster_plan::action::Action;
 use nico_cluster_plan::observed::{Observed, Workload};
 use nico_cluster_plan::plan::Plan;
 use nico_cluster_plan::role::Role;
 
+use crate::cluster::Cluster;
 use crate::world::World;
 
 use super::role;
 
-/// A working worker is drained before it leaves, and control plane nodes leave one at a time. In a protected cluster, the
+/// A deletion that no user has confirmed erases no volume, and no etcd that it has not backed up.
+fn loses_nothing_unasked(
+    cluster: &Cluster,
+    observed: &Observed,
+    plan: &Plan,
+    deleted: Timestamp,
+) -> Result<(), String> {
+    let resets = |it: &Action| matches!(it, Action::DeleteConfiguration { .. });
+    let is_asked = observed.cluster.is_deletion_confirmed();
+    if is_asked || !plan.actions.iter().any(resets) || !cluster.has_responded() {
+        return Ok(());
+    }
+    match &cluster.backup {
+        _ if cluster.workloads.claims().next().is_some() => {
+            Err("a deletion erases a volume".to_owned())
+        }
+        Some(backup) if backup.time() >= deleted => Ok(()),
+        _ => Err("a deletion erases etcd without a backup".to_owned()),
+    }
+}
+
+/// A working worker is drained before it leaves, and control plane nodes leave one at a time. The
 /// deletion of its Machine alone makes no working node leave.
 pub(super) fn of_plan(
     world: &World,
@@ -18,12 +41,12 @@ pub(super) fn of_plan(
     observed: &Observed,
     plan: &Plan,
 ) -> Result<(), String> {
+    if let Some(deleted) = &observed.cluster.metadata.deletion_timestamp {
+        return loses_nothing_unasked(&world.clusters[number], observed, plan, deleted.0);
+    }
     let Workload::Reachable(view) = &observed.workload else {
         return Ok(());
     };
-    if observed.cluster.metadata.deletion_timestamp.is_some() {
-        return Ok(());
-    }
     let mut control_planes = 0;
     for action in &plan.actions {
         let cluster = &world.clusters[number];
@@ -53,8 +76,7 @@ pub(super) fn of_plan(
         if is_ready && !is_already_leaving && observed.machines.contains_key(machine) {
             others_are_ready(world, number, observed, plan, machine)?;
         }
-        let is_confirmed = !observed.cluster.spec.deletion_protection
-            || observed.machines.contains_key(machine)
+        let is_confirmed = observed.machines.contains_key(machine)
             || (observed.cluster.approved_removals()).contains(machine.as_str());
         let has_run = (configuration.status.iter()).any(|it| it.applied_commit.is_some());
         if is_ready && has_run && !is_already_leaving && !is_confirmed {

@@ -119,7 +119,7 @@ fn empties_most(cluster: &Cluster, plan: &Plan, next: &MachineName) -> bool {
     let emptied = nodes
         .iter()
         .filter(|(name, it)| *name == next || has_taint(&it.settings, "gpu"));
-    cluster.object.spec.deletion_protection && emptied.count() * 2 > nodes.len()
+    emptied.count() * 2 > nodes.len()
 }
 
 pub(super) fn of_final_state(world: &World, cluster: &Cluster) -> Result<(), String> {

@@ -59,6 +59,9 @@ fn a_host_that_still_runs_a_deleted_cluster_is_not_readopted_during_an_outage() 
         // The foreign host is claimed just before the outage.
         Event::ToggleMachine(0),
         Event::Operate(0),
+        Event::Operate(0),
+        Event::ApproveLosses,
+        Event::Operate(0),
         Event::TogglePartition(0),
         run,
     ];
@@ -214,6 +217,9 @@ fn a_host_of_another_distribution_is_not_readopted_to_end_an_outage() {
         Event::DeleteCluster(1),
         run(10, 17),
         Event::ToggleMachine(0),
+        Event::Operate(0),
+        Event::Operate(0),
+        Event::ApproveLosses,
         Event::Operate(0),
         Event::PowerOff(0),
         Event::PowerOff(1),

@@ -140,6 +140,8 @@ fn limit_a_host_of_a_deleted_cluster_blocks_the_rollout_as_the_only_control_plan
         RESTORE,
         Event::Probe,
         OperateAll,
+        Event::ApproveLosses,
+        OperateAll,
         push_that_breaks(Component::Kubelet, 0),
     ];
     violates(setup, &events, "ClusterNotHealthy");

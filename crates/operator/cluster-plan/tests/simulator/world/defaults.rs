@@ -1,8 +1,8 @@
 //! The settings that `nico init` writes, and what they ask of a user.
 
 use kube::ResourceExt;
-use nico_api::EtcdBackup;
 use nico_api::labels::{APPROVED_REMOVALS, DELETION_CONFIRMED};
+use nico_api::{EtcdBackup, KubernetesCluster};
 use serde_json::{Map, Value, from_value, json};
 
 use super::{World, at};
@@ -22,8 +22,9 @@ impl World {
         }
     }
 
-    /// Simulates a user who runs `nico approve` for whatever protection holds back.
+    /// Simulates a user who runs `nico approve` or `nico delete` for whatever waits for that.
     pub(super) fn approve_losses(&mut self) {
+        self.confirm_deletions();
         for cluster in self.clusters.iter_mut().map(|it| &mut it.object) {
             let mut approved = cluster.approved_removals();
             if let Some(status) = &cluster.status {
@@ -39,12 +40,16 @@ impl World {
         }
     }
 
-    /// A protected cluster is deleted with `nico delete`.
+    /// A protected cluster is deleted with `nico delete`, and so is any other once its status asks for that.
     pub(super) fn confirm_deletions(&mut self) {
+        let asks = |cluster: &KubernetesCluster| {
+            let mut conditions = cluster.status.iter().flat_map(|it| &it.conditions);
+            conditions.any(|it| it.reason == "DeletionNotConfirmed")
+        };
         for cluster in self
             .clusters
             .iter_mut()
-            .filter(|it| it.is_deleted() && it.object.is_protected())
+            .filter(|it| it.is_deleted() && (it.object.is_protected() || asks(&it.object)))
         {
             let uid = cluster.object.uid().unwrap();
             cluster

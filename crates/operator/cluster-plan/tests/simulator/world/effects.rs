@@ -53,6 +53,7 @@ impl World {
             Event::Request(number, type_) => self.request(&self.host_name(number), type_),
             Event::Upkeep(number, event) => self.upkeep(number, event),
             Event::UseRemediation => self.use_remediation(),
+            Event::ApproveLosses => self.approve_losses(),
             Event::UseRacks => self.use_racks(),
             Event::UseDefaults => self.use_defaults(),
             Event::UseCanaries(has_budget) => self.use_canaries(has_budget),

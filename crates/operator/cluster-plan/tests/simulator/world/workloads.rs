@@ -61,6 +61,13 @@ pub(crate) struct Workloads {
 }
 
 impl Workloads {
+    /// The claims of the volumes that Pods have got.
+    pub(crate) fn claims(&self) -> impl Iterator<Item = String> {
+        self.volumes
+            .keys()
+            .map(|(application, replica)| format!("default/{application}-{replica}"))
+    }
+
     pub(crate) fn new(applications: Vec<Application>, room: usize) -> Self {
         Self {
             applications,

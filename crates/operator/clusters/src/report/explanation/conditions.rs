@@ -206,6 +206,7 @@ fn notice(subject: &Subject<'_>, concern: &Concern, of_machines: &[Notice]) -> O
             Reason::AdoptionEvaluating
             | Reason::ClusterNotHealthy
             | Reason::Deleting
+            | Reason::DeletionNotConfirmed
             | Reason::EtcdReadOnly
             | Reason::GateClosed
             | Reason::KubeconfigNotFound

@@ -117,10 +117,20 @@ fn taints(subject: &Subject<'_>) -> Option<Notice> {
 
 fn deletion(subject: &Subject<'_>) -> Option<Notice> {
     let cluster = subject.cluster;
-    cluster.is_deletion_paused().then(|| Notice {
+    let (reason, what, cause) = match subject.unconfirmed_deletion() {
+        _ if cluster.is_deletion_paused() => (Reason::Paused, "is paused", ""),
+        Some(concern) => (
+            Reason::DeletionNotConfirmed,
+            "could lose data",
+            &*concern.message,
+        ),
+        None => return None,
+    };
+    Some(Notice {
         level: Level::Warning,
-        reason: Reason::Paused.to_string(),
-        what: "the deletion of the cluster is paused".to_owned(),
+        reason: reason.to_string(),
+        what: format!("the deletion of the cluster {what}"),
+        cause: cause.to_owned(),
         next_step: format!(
             "To keep the cluster, run {} and apply its manifest again. To erase it, run {}.",
             cluster.command("release"),

@@ -164,10 +164,7 @@ pub(super) fn examine(
             candidates.sort_by_cached_key(|name| newness(inventory, role, name));
             // On a new server, a spare that is probed first must not take the place of a running member.
             let is_unprobed = |name: &MachineName| observed.machines[name].status.is_none();
-            if observed.cluster.spec.deletion_protection
-                && observed.configurations.is_empty()
-                && candidates.iter().any(is_unprobed)
-            {
+            if observed.configurations.is_empty() && candidates.iter().any(is_unprobed) {
                 candidates.retain(is_unprobed);
             }
             candidates

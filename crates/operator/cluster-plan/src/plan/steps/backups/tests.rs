@@ -76,6 +76,7 @@ fn a_deletion_waits_for_a_backup_that_started_after_it() {
     let deleted = |backups| {
         let mut world = world(backups);
         world.observed.cluster.metadata.deletion_timestamp = Some(Time(at(NOW - 60)));
+        world.confirm_deletion();
         world
     };
     assert_eq!(actions(&deleted(&[(Succeeded, 61)])), ["Deletion"]);

@@ -63,6 +63,7 @@ fn all_available_replacements_are_claimed_before_workers_leave() {
             "data plane: w-01 does not match machineSelector anymore but is kept: w-03 must leave first"
         ]
     );
+    world.approve(&["w-02", "w-03"]);
     for _ in 0..2 {
         world.step();
         world.apply_all();
@@ -182,6 +183,7 @@ fn reverting_a_selector_reselects_the_old_machines() {
     set_data_plane(&mut world, by_label("fast", 1));
     world.claim("fast-01", Role::Worker);
     expect(&world, Role::Worker, &[], &["fast-01"], &["w-01"]);
+    world.approve(&["w-01"]);
     world.step();
     set_data_plane(&mut world, by_label("w", 1));
     expect(&world, Role::Worker, &[], &["w-01"], &["fast-01"]);

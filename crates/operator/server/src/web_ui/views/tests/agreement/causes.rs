@@ -260,7 +260,7 @@ fn random_messages_change_no_reason_level_machine_or_next_step() {
 fn every_view_names_the_volume_that_a_removal_would_lose_and_the_command() {
     let mut case = Case::new();
     let spec = &mut case.world.observed.cluster.spec;
-    (spec.deletion_protection, spec.data_plane) = (true, Some(named(&["w-01"])));
+    spec.data_plane = Some(named(&["w-01"]));
     let volume = LocalVolume {
         claim: "shop/data-db-0".to_owned(),
         path: None,
