@@ -350,7 +350,8 @@ spec:
               defragmentEtcd:
                 description: |-
                   Whether NICO defragments an etcd member that is full or has much unused space, at most once a day. If the
-                  cluster has maintenance windows, it waits for one.
+                  cluster has maintenance windows, it waits for one. Defaults to true.
+                nullable: true
                 type: boolean
               deletionProtection:
                 description: |-
@@ -622,9 +623,10 @@ spec:
                     nullable: true
                     type: integer
                   checkRemovedApis:
-                    description: >-
-                      Whether an upgrade of Kubernetes waits while the cluster uses an API that the
-                      new version removes.
+                    description: |-
+                      Whether an upgrade of Kubernetes waits while the cluster uses an API that the new version removes. Defaults
+                      to true.
+                    nullable: true
                     type: boolean
                   drain:
                     default:

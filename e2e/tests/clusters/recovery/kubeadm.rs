@@ -64,6 +64,7 @@ pub async fn restore_after_a_failed_rollout(cluster: &mut Cluster<'_>) -> Result
 
 /// The flake has a small quota.
 pub async fn fill_etcd(cluster: &mut Cluster<'_>) -> Result<()> {
+    cluster.patch(json!({"defragmentEtcd": false})).await?;
     fill(cluster).await?;
     cluster.nico(&["etcd", "backup", "home"]).await?;
     let asked = Instant::now();
@@ -116,7 +117,7 @@ pub async fn fill_etcd(cluster: &mut Cluster<'_>) -> Result<()> {
     };
     let closed = json!({"timeZone": "UTC", "windows": [{"start": later(3), "end": later(4)}]});
     cluster
-        .patch(json!({"defragmentEtcd": true, "rollout": {"maintenance": closed}}))
+        .patch(json!({"defragmentEtcd": null, "rollout": {"maintenance": closed}}))
         .await?;
     fill(cluster).await?;
     let operations = cluster.lab.kubectl(&["get", "machineoperations"]).await?;

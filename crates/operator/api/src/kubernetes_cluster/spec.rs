@@ -197,9 +197,9 @@ pub struct KubernetesClusterSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<Box<BackupPolicy>>,
     /// Whether NICO defragments an etcd member that is full or has much unused space, at most once a day. If the
-    /// cluster has maintenance windows, it waits for one.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub defragment_etcd: bool,
+    /// cluster has maintenance windows, it waits for one. Defaults to true.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub defragment_etcd: Option<bool>,
 
     /// Whether a host reboots once if NICO cannot log in after its rollback, and its network still differs from before the
     /// change. With power control, NICO cycles a host that stays silent. A host that may need a passphrase is spared.
@@ -345,9 +345,10 @@ pub struct RolloutStrategy {
     /// minor version, or removes an API that is in use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allow_version: Option<String>,
-    /// Whether an upgrade of Kubernetes waits while the cluster uses an API that the new version removes.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub check_removed_apis: bool,
+    /// Whether an upgrade of Kubernetes waits while the cluster uses an API that the new version removes. Defaults
+    /// to true.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub check_removed_apis: Option<bool>,
     /// Maximum number of workers that can be unavailable at the same time: an integer of at least
     /// 1, or a percentage.
     #[serde(default = "default_max_unavailable")]
@@ -443,6 +444,11 @@ impl RolloutStrategy {
             .unwrap_or(self.before.unwrap_or_default().certificates_expiry_days)
     }
 
+    /// Returns `checkRemovedApis`, or its default.
+    pub fn checks_removed_apis(&self) -> bool {
+        self.check_removed_apis != Some(false)
+    }
+
     /// Returns `watchTime`, or its default.
     #[doc(hidden)]
     pub fn watch_time(&self) -> std::time::Duration {
@@ -456,7 +462,7 @@ impl Default for RolloutStrategy {
         Self {
             order: RolloutOrder::default(),
             allow_version: None,
-            check_removed_apis: false,
+            check_removed_apis: None,
             max_unavailable_workers: default_max_unavailable(),
             drain: Drain::default(),
             harmless_changes: None,

@@ -4,8 +4,6 @@
   deletionProtection: true
   # A host that a commit has cut off reboots once, if its rollback does not restore its network.
   rebootAfterLockout: true
-  # etcd is defragmented when that frees enough space.
-  defragmentEtcd: true
   # A new Node takes no Pods until it has the labels and taints of its Machine.
   startupTaint: true
   # Machines with the same value of this label can fail together.

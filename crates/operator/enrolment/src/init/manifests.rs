@@ -29,8 +29,6 @@ const SAFE_ROLLOUTS: &str =
     harmlessChanges: {}
     # The next node is drained only when the evicted workloads are as available as before.
     waitForWorkloads: 10m
-    # An upgrade of Kubernetes waits while the cluster uses an API that it removes.
-    checkRemovedApis: true
 ";
 
 /// The manifests of a repository, in memory. Only [`Manifests::read`] does I/O.

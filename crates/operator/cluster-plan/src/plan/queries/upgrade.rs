@@ -11,8 +11,9 @@ use crate::plan::steps::assessment::assess;
 /// The minor version of the upgrade that is staged. A preview has staged none, so it asks about the next one.
 #[doc(hidden)]
 pub fn version_to_check(observed: &Observed, is_preview: bool, now: Timestamp) -> Option<u32> {
-    let strategy = (observed.cluster.spec.rollout.as_ref()).filter(|it| it.check_removed_apis)?;
-    if !is_preview && !observed.configurations.values().any(|it| it.spec.hold) {
+    let strategy = &observed.cluster.spec.rollout();
+    let is_staged = is_preview || observed.configurations.values().any(|it| it.spec.hold);
+    if !strategy.checks_removed_apis() || !is_staged {
         return None;
     }
     let members = assess(&Inventory::of(observed), now).members;

@@ -15,7 +15,7 @@ use crate::plan::permitted::window;
 /// The requests for the members that are full or have much unused space. The rollout approves them in turn.
 pub(crate) fn due(inventory: &Inventory<'_>, now: Timestamp) -> Vec<Action> {
     let (observed, cluster) = (inventory.observed, &inventory.observed.cluster);
-    let is_allowed = cluster.spec.defragment_etcd
+    let is_allowed = cluster.spec.defragment_etcd != Some(false)
         && !cluster.is_paused()
         && observed.restore.is_none()
         && window::closed(cluster, now).is_none();

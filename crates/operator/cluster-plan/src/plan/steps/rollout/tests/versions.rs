@@ -191,7 +191,10 @@ fn a_removed_api_holds_only_a_minor_upgrade_that_has_not_begun() {
         (
             case.strategy.check_removed_apis,
             case.strategy.allow_version,
-        ) = (setting != "off", Some(setting.to_owned()));
+        ) = (
+            (setting == "off").then_some(false),
+            Some(setting.to_owned()),
+        );
         case.view().removed_apis = vec!["a client has requested a.io/v1beta1 bs".to_owned()];
         for (machine, version) in case.members.iter_mut().zip(running.iter().cycle()) {
             machine.configuration = member(&format!("cp-01 - {staged}")).configuration;
