@@ -18,7 +18,7 @@ pub(crate) struct Process {
         value_parser = port
     )]
     pub(crate) metrics_port: u16,
-    /// IP address for `/metrics`. Defaults to all addresses, or for `nico server` to the address in --listen.
+    /// IP address for `/metrics`. Defaults to all addresses, or for `nico server` to 127.0.0.1.
     #[arg(long, env = "METRICS_ADDRESS", value_name = "IP", value_parser = ip_address)]
     metrics_address: Option<IpAddr>,
     /// Port for `/healthz`, `/livez` and `/readyz`. Use 0 to pick a free port.
@@ -55,11 +55,12 @@ enum LogFormat {
 }
 
 impl Process {
-    /// Serves metrics and probes only on `address`, unless they have their own address or `address` is a wildcard.
+    /// Serves metrics only on loopback, and probes only on `address`, unless they have their own address.
     #[cfg(feature = "server")]
     pub(crate) fn follow_address(&mut self, address: IpAddr) {
+        self.metrics_address
+            .get_or_insert(std::net::Ipv4Addr::LOCALHOST.into());
         if !address.is_unspecified() {
-            self.metrics_address.get_or_insert(address);
             self.health_check_address.get_or_insert(address);
         }
     }

@@ -88,6 +88,9 @@ pub(crate) fn build(
                 .as_ref()
                 .ok_or("the cluster has no commit yet")?;
             let mut status = status(*kind, cluster, message);
+            if let Some(link) = &sender.link {
+                status["target_url"] = json!(link);
+            }
             let mut reference = sender.reference.as_ref();
             if let Some(Check::Preview(branch)) = &message.check {
                 status["target_url"] = json!(format!("{link}/previews/{commit}"));
@@ -146,20 +149,17 @@ fn status(kind: ProviderType, cluster: &str, message: &Message) -> Value {
         (CommitState::Superseded, Forgejo) => "warning",
         (CommitState::Superseded, _) => "error",
     };
-    // The status stands beside its commit, and the cause needs the space.
+    // The status stands beside its commit. Everyone can read it in a public repository, so it quotes no error.
     let subject = format!(
         "commit {:.7} ",
         message.commit.as_deref().unwrap_or_default()
     );
-    let text = format!(
-        "{}: {}",
-        message.what.trim_start_matches(&subject),
-        message.cause
-    );
+    let text = match (message.event, &message.check) {
+        (Kind::Status(CommitState::Failure), Some(Check::Preview(_))) => "the preview has failed",
+        _ => message.what.trim_start_matches(&subject),
+    };
     // GitHub refuses characters of four bytes.
-    let text = text
-        .trim_end_matches([':', ' '])
-        .replace(|it: char| it.len_utf8() == 4, "?");
+    let text = text.replace(|it: char| it.len_utf8() == 4, "?");
     let description = limited(&text, if kind == Github { 140 } else { 255 });
     json!({"state": state, "context": format!("nico/{cluster:.240}{suffix}"), "description": description})
 }
@@ -270,15 +270,34 @@ mod tests {
         ] {
             let (request, body) = request(kind, address, "token").unwrap();
             assert_eq!(body["ref"] == "main", kind == Gitlab);
+            assert_eq!(body["target_url"], "https://nico.example/ui");
             assert_eq!(
                 (request.uri().to_string(), &body["state"]),
                 (format!("{api}/statuses/c0"), &json!(state))
             );
-            assert_eq!(
-                body["description"].as_str().unwrap().encode_utf16().count(),
-                length
-            );
+            let used = body["description"].as_str().unwrap().encode_utf16().count();
+            assert!((140..=length).contains(&used), "{used}");
         }
+    }
+
+    #[test]
+    fn a_status_quotes_no_error() {
+        let notice = Notice {
+            what: "commit c0 has failed on w-01".to_owned(),
+            cause: "cannot fetch https://git.example/private.git".to_owned(),
+            commit: Some("c0".to_owned()),
+            ..Notice::default()
+        };
+        let mut message = Message::of(Kind::Status(CommitState::Failure), &notice);
+        assert_eq!(
+            status(Github, "home", &message)["description"],
+            "has failed on w-01"
+        );
+        message.check = Some(Check::Preview("update".to_owned()));
+        assert_eq!(
+            status(Github, "home", &message)["description"],
+            "the preview has failed"
+        );
     }
 
     #[test]
