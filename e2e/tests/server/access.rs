@@ -229,12 +229,13 @@ async fn the_kubeconfig_of_an_earlier_release_is_revoked_for_good_with_all_it_cr
             Some("data/objects/certificates"),
             true,
         ),
-        (Some("before.jsonl"), Some("data"), false),
+        (Some("before.jsonl --keep-kubeconfigs"), Some("data"), false),
         (
-            Some("before.jsonl --revoke-kubeconfigs"),
-            Some("data"),
+            Some("before.jsonl --force --revoke-kubeconfigs"),
+            None,
             true,
         ),
+        (Some("before.jsonl"), Some("data"), true),
     ] {
         if let Some(directory) = removed {
             fs::remove_dir_all(laptop.path(directory))?;

@@ -43,10 +43,13 @@ pub(crate) struct RestoreArguments {
     /// Restore even if the data directory already contains objects. They are moved to `backups`.
     #[arg(long)]
     force: bool,
-    /// Revoke all kubeconfigs and ServiceAccount tokens in the backup. In a new data directory, those that were
-    /// revoked after the backup was created would otherwise work again.
+    /// Revoke all kubeconfigs and ServiceAccount tokens in the backup, also in the data directory that it came from.
+    /// In any other they are revoked anyway, because a backup does not know of later revocations.
     #[arg(long)]
     revoke_kubeconfigs: bool,
+    /// Keep them in a new data directory too. Those that were revoked after the backup then work again.
+    #[arg(long, conflicts_with = "revoke_kubeconfigs")]
+    keep_kubeconfigs: bool,
 }
 
 pub(crate) async fn back_up(arguments: BackupArguments) -> anyhow::Result<()> {
@@ -112,13 +115,14 @@ pub(crate) fn restore(arguments: &RestoreArguments) -> anyhow::Result<()> {
         "the data directory already contains objects; choose another with --data, or move them to `backups` with --force"
     );
     restore::prepare(&mut backup);
-    let note = if arguments.revoke_kubeconfigs {
+    let is_known = folder.has_objects() && folder.knows_revocations_of(&backup);
+    let note = if arguments.revoke_kubeconfigs || !(is_known || arguments.keep_kubeconfigs) {
         restore::revoke_kubeconfigs(&mut backup);
         "\nAll its kubeconfigs are revoked. The server writes a new admin.kubeconfig when it starts."
-    } else if folder.has_objects() {
+    } else if is_known {
         ""
     } else {
-        "\nKubeconfigs that were revoked since then are valid again. If there are any, repeat this with --force --revoke-kubeconfigs."
+        "\nKubeconfigs that were revoked since then are valid again."
     };
     folder.restore(&backup)?;
     Ok(Screen::new().say(&format!(

@@ -66,9 +66,10 @@ pub(super) async fn run(
         error => error.into(),
     })?;
     restore::prepare(&mut backup);
+    restore::revoke_kubeconfigs(&mut backup);
     directory.restore(&backup)?;
     Screen::new().say(&format!(
-        "Restored the server's backup from {:.0}.",
+        "Restored the server's backup from {:.0}. All its kubeconfigs are revoked.",
         backup.created()
     ))?;
     Ok(true)

@@ -181,6 +181,13 @@ impl DataDirectory {
         self.finish_restore()
     }
 
+    /// Whether this directory has served with the CA of `backup`, and so knows what was revoked after it.
+    pub fn knows_revocations_of(&self, backup: &Backup) -> bool {
+        let ca = self.read_certificates(CA_FILE);
+        ca.is_ok_and(|it| it.as_ref() == Some(&backup.header.certificates))
+            && self.registry().is_ok()
+    }
+
     fn registry_after_restore(&self, backup: &Backup) -> Registry {
         // An unreadable CA counts as the same one, which at worst lists kubeconfigs that do not work.
         let ca = self.read_certificates(CA_FILE);
