@@ -2,6 +2,7 @@
 
 mod backups;
 mod defrag;
+mod key;
 mod lost_members;
 mod restore;
 mod verify;
@@ -37,6 +38,7 @@ pub(crate) struct Arguments {
 enum Command {
     Backup(backups::Create),
     Backups(backups::List),
+    Key(key::Arguments),
     Verify(verify::Arguments),
     Restore(restore::Restore),
     Recover(restore::Recover),
@@ -47,6 +49,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     match arguments.command {
         Command::Backup(arguments) => backups::create(arguments).await,
         Command::Backups(arguments) => backups::list(arguments).await,
+        Command::Key(arguments) => key::run(arguments).await,
         Command::Verify(arguments) => verify::run(&arguments),
         Command::Restore(arguments) => restore::restore(arguments).await,
         Command::Defrag(arguments) => defrag::run(arguments).await,
