@@ -454,7 +454,7 @@ impl OneHost {
                 ready(web).is_some_and(|it| it.reason == reason)
             })
             .await?;
-        let message = ready(&web).map(|it| it.message).unwrap_or_default();
+        let message = ready(&web).map_or_default(|it| it.message);
         self.with_log(message).await
     }
 

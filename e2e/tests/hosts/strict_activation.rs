@@ -32,7 +32,7 @@ async fn apply(one: &OneHost, commit: &str) -> Result<NixosConfigurationStatus> 
 
 fn message(status: &NixosConfigurationStatus, kind: &str) -> String {
     let found = condition::find(&status.conditions, kind);
-    found.map(|it| it.message.clone()).unwrap_or_default()
+    found.map_or_default(|it| it.message.clone())
 }
 
 /// What the conditions and the events say.

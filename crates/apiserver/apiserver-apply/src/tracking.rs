@@ -61,7 +61,7 @@ fn managers_of_update(
 ) -> Managers {
     let stored = || {
         let read = |before| Managers::of_stored(before, types);
-        before.map(read).unwrap_or_default()
+        before.map_or_default(read)
     };
     let sent = managed_fields(after);
     if request.subresource.is_some() || sent == before.and_then(managed_fields) {

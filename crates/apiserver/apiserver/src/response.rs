@@ -160,10 +160,7 @@ fn in_form(
         ))),
         Form::Partial => Ok(forms::partial(kind, &value, wanted.meta_version)),
         Form::PartialList if is_list => {
-            let items = value["items"]
-                .as_array()
-                .map(Vec::as_slice)
-                .unwrap_or_default();
+            let items = value["items"].as_array().map_or_default(Vec::as_slice);
             let items: Vec<Value> = items
                 .iter()
                 .map(|item| forms::partial(kind, item, wanted.meta_version))

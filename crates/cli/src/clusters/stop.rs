@@ -121,7 +121,7 @@ pub(crate) async fn stop(arguments: StopArguments) -> anyhow::Result<ExitCode> {
                 uid: cluster.uid().unwrap_or_default(),
                 requested_at: Timestamp::now(),
                 deadline: Timestamp::now() + *deadline,
-                hosts: earlier.map(|it| it.hosts).unwrap_or_default(),
+                hosts: earlier.map_or_default(|it| it.hosts),
                 ..Stop::default()
             };
             store(
@@ -209,7 +209,7 @@ async fn cancel_stop(management: &Management, name: &str) -> anyhow::Result<Exit
     if stop.iter().any(|it| it.phase() != StopPhase::Resuming) {
         return Err(too_late(&cluster));
     }
-    let problems = stop.map(|it| it.problems).unwrap_or_default();
+    let problems = stop.map_or_default(|it| it.problems);
     for problem in &problems {
         Screen::remark(&printable(problem));
     }

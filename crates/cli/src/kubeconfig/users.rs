@@ -160,10 +160,7 @@ impl Arguments {
 
 fn row(Listed { state, user }: &Listed) -> Branch {
     let time = |time: Option<Timestamp>| {
-        Span::new(
-            Tone::Plain,
-            time.map(|it| format!("{it:.0}")).unwrap_or_default(),
-        )
+        Span::new(Tone::Plain, time.map_or_default(|it| format!("{it:.0}")))
     };
     Branch {
         name: Span::new(Tone::Plain, printable(&user.name)),

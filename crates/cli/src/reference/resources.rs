@@ -90,8 +90,7 @@ fn fields(schema: &Value, path: &str, text: &mut String) {
             kind(property),
             property
                 .get("default")
-                .map(|value| format!("`{value}`"))
-                .unwrap_or_default(),
+                .map_or_default(|value| format!("`{value}`")),
             cell(word(&property["description"])),
         ));
         // The conditions of all kinds look the same; the conventions describe them.

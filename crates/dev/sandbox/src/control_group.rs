@@ -92,7 +92,7 @@ pub(crate) fn of_sandbox(id: &str) -> Vec<PathBuf> {
         let name = group.file_name().unwrap_or_default();
         name.to_string_lossy().starts_with(&prefix)
     };
-    let mut groups = unified().map(|root| children(&root)).unwrap_or_default();
+    let mut groups = unified().map_or_default(|root| children(&root));
     groups.retain(is_of_sandbox);
     let mut unvisited: Vec<_> = v1().into_iter().map(|it| it.mount_point).collect();
     while let Some(group) = unvisited.pop() {

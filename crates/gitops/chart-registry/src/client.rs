@@ -68,7 +68,7 @@ impl Client {
                 Err(_) => return,
             },
             Source::Repository { url, .. } => {
-                let host = Url::parse(url).map(|url| url.host).unwrap_or_default();
+                let host = Url::parse(url).map_or_default(|url| url.host);
                 (host, url.trim_end_matches('/').to_owned())
             }
             Source::Folder { .. } => return,

@@ -278,10 +278,7 @@ fn installation(
         hidden: manifests.iter().flat_map(Manifest::confidential).collect(),
         manifests,
         tasks: vec![Task::Release(operator), Task::Release(instance)],
-        declared: followed
-            .as_ref()
-            .map(Followed::declared)
-            .unwrap_or_default(),
+        declared: followed.as_ref().map_or_default(Followed::declared),
         followed,
         ..Installation::default()
     })

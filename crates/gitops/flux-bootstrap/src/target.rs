@@ -133,7 +133,7 @@ impl Target {
             attempt += 1;
             let request = Request::builder().method(method).uri(path);
             let request = request.header(ACCEPT, accept).header(CONTENT_TYPE, format);
-            let request = request.body(body.map(Value::to_string).unwrap_or_default().into_bytes());
+            let request = request.body(body.map_or_default(Value::to_string).into_bytes());
             let request = request.map_err(|error| failed(None, error.to_string()))?;
             let Ok(answer) = tokio::time::timeout(ANSWER, self.client.request_text(request)).await
             else {

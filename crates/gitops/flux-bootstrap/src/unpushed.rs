@@ -43,9 +43,7 @@ pub(crate) async fn unpushed(installation: &Installation) -> Option<String> {
             )
             .await;
             commits.filter(|commits| !commits.is_empty())?;
-            let to = branch
-                .map(|branch| format!(" to {branch}"))
-                .unwrap_or_default();
+            let to = branch.map_or_default(|branch| format!(" to {branch}"));
             format!("{folder}/ has commits that are not pushed{to}; push them")
         }
     };

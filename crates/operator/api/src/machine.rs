@@ -301,14 +301,14 @@ impl Machine {
 
     /// Returns the last known state of the power.
     pub fn power_state(&self) -> PowerState {
-        self.power().map(|it| it.state).unwrap_or_default()
+        self.power().map_or_default(|it| it.state)
     }
 
     /// Returns the evidence that the power control belongs to this machine.
     pub fn power_trust(&self) -> PowerTrust {
         match self.power_doubt() {
             Some(_) => PowerTrust::Revoked,
-            None => self.power().map(|it| it.trust).unwrap_or_default(),
+            None => self.power().map_or_default(|it| it.trust),
         }
     }
 

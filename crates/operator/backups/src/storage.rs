@@ -324,7 +324,7 @@ fn cannot<E: std::error::Error + 'static>(task: impl Into<String>) -> impl FnOnc
     move |error| {
         let causes =
             std::iter::successors(Some(&error as &dyn std::error::Error), |it| it.source());
-        let cause = causes.last().map(ToString::to_string).unwrap_or_default();
+        let cause = causes.last().map_or_default(ToString::to_string);
         let advice = match cause.contains("AuthorizationHeaderMalformed") {
             true => "; set `backup.s3.region` to the region of the server",
             false => "",

@@ -41,10 +41,7 @@ impl Known {
             namespace: machine.namespace().unwrap_or_default(),
             name: machine.name_any(),
             uid: machine.uid().unwrap_or_default(),
-            created: machine
-                .creation_timestamp()
-                .map(|it| it.0)
-                .unwrap_or_default(),
+            created: machine.creation_timestamp().map_or_default(|it| it.0),
             address: machine.address().and_then(|it| it.parse().ok()),
             boot,
             macs: machine

@@ -98,7 +98,7 @@ pub(crate) fn boot(
 
 /// Shows a message, and asks again after ten seconds.
 pub(crate) fn retry(server: SocketAddrV4, message: &'static str, token: Option<&str>) -> String {
-    let token = token.map(|it| format!("token={it}&")).unwrap_or_default();
+    let token = token.map_or_default(|it| format!("token={it}&"));
     format!(
         "#!ipxe\necho {message}\nsleep 10\nchain --replace --autofree http://{server}/boot/script?{token}{QUERY}\n"
     )

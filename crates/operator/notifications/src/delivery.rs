@@ -25,8 +25,7 @@ async fn endpoint(secrets: &Api<Secret>, provider: &Provider) -> Result<Endpoint
     let [address, token] = ["address", "token"].map(|key| {
         let text = data
             .get(key)
-            .map(|it| String::from_utf8_lossy(&it.0))
-            .unwrap_or_default();
+            .map_or_default(|it| String::from_utf8_lossy(&it.0));
         text.trim_start_matches('\u{feff}').trim().to_owned()
     });
     Ok(Endpoint {

@@ -73,7 +73,7 @@ pub(crate) fn build(
             let (root, topic) = path
                 .rsplit_once('/')
                 .ok_or("the Secret's `address` must end with a topic")?;
-            let query = url.query().map(|it| format!("?{it}")).unwrap_or_default();
+            let query = url.query().map_or_default(|it| format!("?{it}"));
             let text = if text.is_empty() { &title } else { &text };
             (
                 format!("{origin}{root}/{query}"),

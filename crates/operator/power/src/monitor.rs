@@ -69,8 +69,7 @@ impl PowerControl {
                             .spec
                             .power
                             .as_ref()
-                            .map(|it| it.addresses())
-                            .unwrap_or_default(),
+                            .map_or_default(|it| it.addresses()),
                     );
                 }
                 Ok(Event::Apply(it) | Event::InitApply(it) | Event::Delete(it)) => {

@@ -184,7 +184,7 @@ impl System {
             }
             let response = self
                 .web
-                .send(request.body(body.map(Value::to_string).unwrap_or_default()))
+                .send(request.body(body.map_or_default(Value::to_string)))
                 .await?;
             let response = response.map(|it| serde_json::from_slice(&it).unwrap_or_default());
             if matches!(response.status().as_u16(), 301 | 302 | 307 | 308)

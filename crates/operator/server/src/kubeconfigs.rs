@@ -269,7 +269,7 @@ mod tests {
 
     fn name(registry: &Registry, credential: &Credential, second: i64) -> Result<String, Refusal> {
         let found = registry.check(credential, at(second))?;
-        Ok(found.map(|it| it.name.clone()).unwrap_or_default())
+        Ok(found.map_or_default(|it| it.name.clone()))
     }
 
     #[test]

@@ -113,8 +113,7 @@ pub fn key(seed: u8) -> PrivateKey {
 /// A private key as it stands in a Secret.
 pub fn pem(key: &PrivateKey) -> String {
     key.to_openssh(LineEnding::LF)
-        .map(|text| text.to_string())
-        .unwrap_or_default()
+        .map_or_default(|text| text.to_string())
 }
 
 /// A running server. Stops listening when dropped.

@@ -216,7 +216,7 @@ fn decrypt(file: &File, manifests: &mut [Manifest], keys: &Keys) -> Result<(), E
         }
         other => failed(&other.to_string()),
     })?;
-    let documents = decrypted.map(|it| it.documents).unwrap_or_default();
+    let documents = decrypted.map_or_default(|it| it.documents);
     for manifest in manifests
         .iter_mut()
         .filter(|it| it.object["kind"] == "Secret")
@@ -224,7 +224,7 @@ fn decrypt(file: &File, manifests: &mut [Manifest], keys: &Keys) -> Result<(), E
         let node = object_at(&documents, &manifest.origin);
         let node = node.ok_or_else(|| failed("it is not in the format that SOPS writes"))?;
         for field in SECRET_FIELDS {
-            for (key, value) in node.at(field).map(Node::fields).unwrap_or_default() {
+            for (key, value) in node.at(field).map_or_default(Node::fields) {
                 // SOPS records the type of a value such as 1234, but in a Secret it can only be text.
                 manifest.object[field][key] = value.text().unwrap_or_default().into();
             }

@@ -83,7 +83,7 @@ fn well_named(spec: &Value, path: &str) -> Vec<Cause> {
     }
     let mut causes = Vec::new();
     for (field, name, problems) in named {
-        for why in name.as_str().map(problems).unwrap_or_default() {
+        for why in name.as_str().map_or_default(problems) {
             causes.push(Cause::invalid(format!("{path}.{field}"), name, why));
         }
     }

@@ -33,7 +33,7 @@ pub fn validate(context: &Value, path: &str) -> Vec<Cause> {
         format!("{path}.windowsOptions.gmsaCredentialSpecName"),
         &context["windowsOptions"]["gmsaCredentialSpecName"],
     );
-    let problems = name.as_str().map(names::subdomain).unwrap_or_default();
+    let problems = name.as_str().map_or_default(names::subdomain);
     let problems = problems.into_iter();
     causes.extend(problems.map(|why| Cause::invalid(field.as_str(), name, why)));
     for (name, system) in [

@@ -62,7 +62,7 @@ fn validate_external_name(spec: &Value) -> Vec<Cause> {
 fn validate_balancing(spec: &Value) -> Vec<Cause> {
     let class = &spec["loadBalancerClass"];
     if spec["type"] == "LoadBalancer" {
-        let problems = class.as_str().map(names::qualified).unwrap_or_default();
+        let problems = class.as_str().map_or_default(names::qualified);
         let problems = problems.into_iter();
         return problems
             .map(|why| Cause::invalid("spec.loadBalancerClass", class, why))

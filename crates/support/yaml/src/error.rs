@@ -41,7 +41,7 @@ impl Serialize for Origin {
 
 /// A mistake in a document. It quotes no secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{}{message}", origin.as_ref().map(|origin| format!("{origin}: ")).unwrap_or_default())]
+#[error("{}{message}", origin.as_ref().map_or_default(|origin| format!("{origin}: ")))]
 pub struct Error {
     origin: Option<Origin>,
     message: String,

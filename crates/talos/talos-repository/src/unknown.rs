@@ -39,9 +39,7 @@ impl Removal<'_> {
             if is_known {
                 self.within(value, own, key);
             } else if !holds_anchor(self.text, key) {
-                let hint = meant
-                    .map(|it| format!("; did you mean `{it}`?"))
-                    .unwrap_or_default();
+                let hint = meant.map_or_default(|it| format!("; did you mean `{it}`?"));
                 let place = value.place();
                 self.files.warn(format!(
                     "{place}: the unknown field `{key}` is ignored{hint}"

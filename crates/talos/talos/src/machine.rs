@@ -75,7 +75,7 @@ pub async fn read(client: &Client, is_admin: bool) -> Result<Reading, String> {
     if boot_id().await? != before {
         return Err("it has just rebooted".to_owned());
     }
-    let hostname = hostname.map(|it| it.hostname).unwrap_or_default();
+    let hostname = hostname.map_or_default(|it| it.hostname);
     let hardware = system.map(|it| format!("{} {}", it.manufacturer, it.product_name));
     Ok(Reading {
         node_name: node_name.unwrap_or_else(|| hostname.clone()),

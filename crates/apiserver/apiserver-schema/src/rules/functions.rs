@@ -141,7 +141,7 @@ fn function(name: &str, arguments: &[Value]) -> Option<ResolveResult> {
         }
         ("charAt", [Value::String(text), Value::Int(index)]) => tail(text, *index).map(|rest| {
             let character = rest.chars().next();
-            character.map(String::from).unwrap_or_default().into()
+            character.map_or_default(String::from).into()
         }),
         ("substring", [Value::String(text), Value::Int(start)]) => {
             tail(text, *start).map(Value::from)

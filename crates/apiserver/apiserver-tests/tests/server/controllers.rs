@@ -158,7 +158,7 @@ async fn state(nodes: &Api<Node>, name: &str) -> (String, Vec<String>) {
     let taints = node.spec.unwrap_or_default().taints.unwrap_or_default();
     let taint =
         |taint: k8s_openapi::api::core::v1::Taint| format!("{}:{}", taint.key, taint.effect);
-    let status = ready.map(|ready| ready.status).unwrap_or_default();
+    let status = ready.map_or_default(|ready| ready.status);
     (status, taints.into_iter().map(taint).collect())
 }
 

@@ -196,7 +196,7 @@ fn has(values: &[String], wanted: &str) -> bool {
 }
 
 fn list(values: Option<&Vec<String>>) -> &[String] {
-    values.map(Vec::as_slice).unwrap_or_default()
+    values.map_or_default(Vec::as_slice)
 }
 
 #[cfg(test)]

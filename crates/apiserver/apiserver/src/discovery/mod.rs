@@ -93,9 +93,7 @@ pub fn document(registry: &Registry, target: &Target, request: &Request) -> Resu
         }
         Target::Resources { group, version } => {
             let group = groups.iter().find(|known| known.name == *group);
-            let versions = group
-                .map(|group| group.versions.as_slice())
-                .unwrap_or_default();
+            let versions = group.map_or_default(|group| group.versions.as_slice());
             let version = versions.iter().find(|known| known.name == *version);
             Ok(Answer::json(resource_list(
                 version.ok_or_else(Status::unknown_path)?,
@@ -283,8 +281,7 @@ fn resource_list(version: &Version) -> Value {
     let group_version = version
         .kinds
         .first()
-        .map(|kind| kind.api_version())
-        .unwrap_or_default();
+        .map_or_default(|kind| kind.api_version());
     let mut list = json!({
         "kind": "APIResourceList", "groupVersion": group_version, "resources": resources,
     });

@@ -22,7 +22,7 @@ impl Subject {
         let agent = request.header(&header::USER_AGENT).unwrap_or_default();
         Self {
             verb,
-            kind: kind.map(|kind| kind.kind.clone()).unwrap_or_default(),
+            kind: kind.map_or_default(|kind| kind.kind.clone()),
             name: path.name.or_else(|| name(verb, request)),
             group: path.group,
             resource: path.resource,

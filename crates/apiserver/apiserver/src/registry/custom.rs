@@ -207,8 +207,7 @@ fn custom_resource(definition: &Value, version: &Value, shared: &Arc<Shared>) ->
         shared: shared.clone(),
         schema: shared.schemas.get(&text(&version["name"])).cloned(),
         storage_version: storage_version(definition)
-            .map(|version| text(&version["name"]))
-            .unwrap_or_default(),
+            .map_or_default(|version| text(&version["name"])),
         conversion: conversion(definition),
         terminating: is_terminating(definition),
         open_api: open_api.clone(),

@@ -76,7 +76,7 @@ impl WriteOptions {
         };
         let field_manager = query.get("fieldManager");
         let problems = |manager| field_managers::problems(manager, "fieldManager");
-        causes.extend(field_manager.map(problems).unwrap_or_default());
+        causes.extend(field_manager.map_or_default(problems));
         if !causes.is_empty() {
             return Err(Status::invalid_options(kind, causes));
         }

@@ -49,7 +49,7 @@ pub fn repeated_keys(bytes: &[u8]) -> Vec<String> {
     // Here JSON may be indented by tabs, and YAML may not. There are none within JSON's texts.
     let spaced: Vec<u8> = bytes.iter().map(|byte| spaces_only(*byte)).collect();
     let keys: Result<Keys, _> = read(&spaced, |deserializer| Keys::deserialize(deserializer));
-    keys.map(|keys| keys.0).unwrap_or_default()
+    keys.map_or_default(|keys| keys.0)
 }
 
 fn spaces_only(byte: u8) -> u8 {

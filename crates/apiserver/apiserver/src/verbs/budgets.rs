@@ -130,8 +130,7 @@ pub async fn list(api: &Api, kind: &Kind, namespace: &str) -> Result<Vec<Value>,
 pub fn is_ready(pod: &Value) -> bool {
     let conditions = pod["status"]["conditions"]
         .as_array()
-        .map(Vec::as_slice)
-        .unwrap_or_default();
+        .map_or_default(Vec::as_slice);
     pod["metadata"]["deletionTimestamp"].is_null()
         && conditions
             .iter()

@@ -95,7 +95,7 @@ impl DeleteOptions {
     /// 422 for what does not go together.
     pub fn of_value(value: &Value) -> Result<Self, Status> {
         let stages = value["dryRun"].as_array();
-        let stages = stages.map(Vec::as_slice).unwrap_or_default();
+        let stages = stages.map_or_default(Vec::as_slice);
         if stages.iter().any(|stage| stage != "All") {
             let cause = Cause::not_supported("dryRun", &value["dryRun"], &["All"]);
             return Err(Status::invalid_options("DeleteOptions", vec![cause]));

@@ -115,8 +115,7 @@ pub async fn watch(
         replaced: scope
             .kind
             .custom()
-            .map(|custom| custom.shared.replaced.clone())
-            .unwrap_or_default(),
+            .map_or_default(|custom| custom.shared.replaced.clone()),
         revision: 0,
         ready: VecDeque::new(),
         pause: None,

@@ -333,7 +333,7 @@ fn judge(api: &Api, kind: &Kind, new: &Value, update: Option<(&Value, Option<&st
         causes.extend(objects::validate_scale(scale, new, status_only));
     }
     if kind.custom().is_some() && !status_only {
-        let stored = old.map(api.validation).unwrap_or_default();
+        let stored = old.map_or_default(api.validation);
         for cause in (api.validation)(new)
             .into_iter()
             .filter(|it| !stored.contains(it))

@@ -117,9 +117,7 @@ async fn place(control: &mut Control, key: &Key, pod: &Arc<Value>) -> Result<(),
     }
     let controller = pod::controller(pod);
     let uid = controller.and_then(|controller| controller["uid"].as_str());
-    let siblings = uid
-        .map(|uid| control.world.children(uid))
-        .unwrap_or_default();
+    let siblings = uid.map_or_default(|uid| control.world.children(uid));
     let candidates: Vec<Candidate<'_>> = control
         .world
         .range(NODES)

@@ -115,7 +115,7 @@ pub fn matches_selectors(spec: &Value, node: &Value) -> bool {
     };
     let field = |name: &str| (name == "metadata.name").then(|| &node["metadata"]["name"]);
     terms.iter().any(|term| {
-        let of = |list: &str| term[list].as_array().map(Vec::as_slice).unwrap_or_default();
+        let of = |list: &str| term[list].as_array().map_or_default(Vec::as_slice);
         let (expressions, fields) = (of("matchExpressions"), of("matchFields"));
         let any = !expressions.is_empty() || !fields.is_empty();
         any && expressions.iter().all(|e| holds(e, |key| labels.get(key)))

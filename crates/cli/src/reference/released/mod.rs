@@ -79,10 +79,7 @@ fn add_command(names: &mut BTreeSet<String>, path: &str, command: &Command) {
         let short = short.chain(argument.get_all_short_aliases().unwrap_or_default());
         names.extend(short.map(|letter| format!("flag {path} -{letter}")));
         for value in argument.get_possible_values() {
-            let flag = argument
-                .get_long()
-                .map(|it| format!(" --{it}"))
-                .unwrap_or_default();
+            let flag = argument.get_long().map_or_default(|it| format!(" --{it}"));
             names.extend(
                 value
                     .get_name_and_aliases()

@@ -79,8 +79,7 @@ pub(super) fn headline(snapshot: &Snapshot, elapsed: Duration) -> String {
         false => cluster_conditions::READY,
     };
     let message = condition::find(&status.conditions, of_interest)
-        .map(|condition| condition.message.clone())
-        .unwrap_or_default();
+        .map_or_default(|condition| condition.message.clone());
     format!(
         "{seconds:5.1} s  {name}: {phase}  control plane {}  workers {}  {message}",
         status.control_plane_ready.as_deref().unwrap_or("-"),

@@ -252,7 +252,7 @@ impl<'a> Action<'a> {
             .iter()
             .filter(|it| kind.is_none_or(|kind| it["kind"] == kind));
         let found = selected.filter_map(|it| field(it, path).ok()).next();
-        Ok(found.as_ref().map(text).unwrap_or_default().into())
+        Ok(found.as_ref().map_or_default(text).into())
     }
 }
 

@@ -119,7 +119,7 @@ fn read(root: &Path, files: &Decrypted, paths: &[String]) -> Result<Installation
         let metadata = graph
             .find("", "Namespace", "", name)
             .and_then(|it| it.node.get("metadata"));
-        Manifest::namespace_of(name, &metadata.map(Node::to_json).unwrap_or_default())
+        Manifest::namespace_of(name, &metadata.map_or_default(Node::to_json))
     });
     installation.manifests = namespaces.chain(secrets).collect();
     installation.declared = declared(repository, graph, installation.followed.as_ref());
@@ -174,14 +174,14 @@ fn app_folders(repository: &Repository) -> BTreeSet<String> {
 fn declared(repository: &Repository, graph: &Graph, followed: Option<&Followed>) -> Vec<Declared> {
     let reference =
         |object: &Object| ObjectRef::new(object.kind(), object.namespace(), object.name());
-    let mut declared = followed.map(Followed::declared).unwrap_or_default();
+    let mut declared = followed.map_or_default(Followed::declared);
     // The graph lacks the first Kustomization if that applies nothing but others. These are its roots then.
     let parent = followed.map(Followed::root);
     let applied: BTreeSet<_> = graph.objects().map(|(_, it)| reference(it)).collect();
     let folder = followed
         .and_then(|it| join(".", &it.path))
         .filter(|it| it != ".");
-    let folder = folder.map(|folder| folder + "/").unwrap_or_default();
+    let folder = folder.map_or_default(|folder| folder + "/");
     if graph
         .kustomizations
         .values()

@@ -179,10 +179,7 @@ fn change(old: Option<&Entry>, new: Option<&Entry>, secrets: &[String]) -> Optio
     } else {
         brief
     };
-    let [before, after] = shown.map(|side| {
-        side.map(|object| redaction.yaml(&object))
-            .unwrap_or_default()
-    });
+    let [before, after] = shown.map(|side| side.map_or_default(|object| redaction.yaml(&object)));
     Some(Change {
         action: match (old, new) {
             (None, _) => Action::Added,

@@ -101,7 +101,7 @@ pub fn releases(
     if let Some(helm) = helm {
         helm.pull_private(repository, clusters)?;
     }
-    let kinds = |graph| helm.map(|_| api_versions(graph)).unwrap_or_default();
+    let kinds = |graph| helm.map_or_default(|_| api_versions(graph));
     let kinds = Vec::from_iter(clusters.iter().map(kinds));
     let all = clusters.iter().enumerate();
     let all =

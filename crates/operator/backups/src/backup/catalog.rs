@@ -29,8 +29,7 @@ pub(super) fn storage_of(cluster: &KubernetesCluster) -> Storage {
         .spec
         .backup
         .as_ref()
-        .map(|it| it.storage.clone())
-        .unwrap_or_default()
+        .map_or_default(|it| it.storage.clone())
 }
 
 /// The status of a stored backup. Whoever can write to the storage must not choose the Secrets that NICO reads.

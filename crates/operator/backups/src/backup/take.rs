@@ -38,11 +38,7 @@ pub(super) async fn take(
     let status = cluster.status.clone().unwrap_or_default();
     let manifest = Manifest {
         cluster: cluster.name_any(),
-        time: started
-            .started_at
-            .as_ref()
-            .map(|it| it.0)
-            .unwrap_or_default(),
+        time: started.started_at.as_ref().map_or_default(|it| it.0),
         commit: status.revision.map(|it| it.commit),
         machines: status.applied_machines.into_keys().collect(),
         ..Manifest::default()

@@ -136,10 +136,7 @@ pub(super) async fn restore(
             .filter(|_| !state.pending_removals.is_empty()))
         .map(|it| it.command("approve")),
         id: restore.uid().unwrap_or_default(),
-        created: restore
-            .creation_timestamp()
-            .map(|it| it.0)
-            .unwrap_or_default(),
+        created: restore.creation_timestamp().map_or_default(|it| it.0),
         machine: restore.spec.machine_ref.as_ref().map(|it| it.name.clone()),
         is_approved: restore.is_approved(),
         rival: rival.map(ResourceExt::name_any),
@@ -171,10 +168,7 @@ pub(super) async fn restore(
 
 /// A restore's own name may be used again, and a backup is never replaced.
 fn undo_name(restore: &EtcdRestore) -> String {
-    let created = restore
-        .creation_timestamp()
-        .map(|it| it.0)
-        .unwrap_or_default();
+    let created = restore.creation_timestamp().map_or_default(|it| it.0);
     EtcdRestore::request(restore.spec.clone(), created).name_any() + "-undo"
 }
 

@@ -164,7 +164,7 @@ impl Facts {
                         .filter(|_| mount.path == file_system.mount_point)
                 };
                 let top = self.resolve(&file_system.device).or_else(mounted);
-                top.map(|name| self.members(name)).unwrap_or_default()
+                top.map_or_default(|name| self.members(name))
             }
         };
         let mut index = 0;

@@ -303,8 +303,7 @@ impl Dependents {
     fn of(inventory: &Inventory<'_>, machine: &MachineName) -> Self {
         let record = |it: &MachineView<'_>| {
             it.configuration
-                .map(NodeChange::without_previous)
-                .unwrap_or_default()
+                .map_or_default(NodeChange::without_previous)
         };
         let others = inventory.iter().filter(|(name, it)| {
             *name != machine
@@ -323,11 +322,8 @@ impl Dependents {
             nodes: others
                 .filter_map(|(_, it)| it.node.cloned().zip(it.claim))
                 .collect(),
-            k0s: (inventory.distribution == Some(Distribution::K0s)).then(|| {
-                minor
-                    .map(|it| format!("{}.{}", it.0, it.1))
-                    .unwrap_or_default()
-            }),
+            k0s: (inventory.distribution == Some(Distribution::K0s))
+                .then(|| minor.map_or_default(|it| format!("{}.{}", it.0, it.1))),
             needs_lead: record(own).has(Effect::ClusterWide),
         }
     }

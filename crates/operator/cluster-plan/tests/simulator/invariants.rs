@@ -466,8 +466,7 @@ fn is_staged_or_unavailable(world: &World, configuration: &NixosConfiguration) -
     let conditions = configuration
         .status
         .as_ref()
-        .map(|status| status.conditions.as_slice())
-        .unwrap_or_default();
+        .map_or_default(|status| status.conditions.as_slice());
     let reason = condition::find(conditions, "Ready").map(|ready| ready.reason.as_str());
     let is_unavailable = |it: &Arc<Machine>| it.spec.maintenance || !it.is_discoverable();
     world.machines.get(&machine).is_none_or(is_unavailable)

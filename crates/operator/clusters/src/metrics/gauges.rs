@@ -106,7 +106,7 @@ impl Collector for Clusters {
         let nodes: Family<Vec<(String, String)>, Gauge> = Family::default();
         for cluster in &clusters {
             let status = cluster.0.as_ref().ok().and_then(|it| it.status.as_ref());
-            for (state, count) in status.map(rollout_nodes).unwrap_or_default() {
+            for (state, count) in status.map_or_default(rollout_nodes) {
                 let labels = vec![
                     label("namespace", &namespace(cluster)),
                     label("cluster", &cluster.name_any()),

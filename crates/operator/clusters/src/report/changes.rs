@@ -12,7 +12,7 @@ use super::text::{self, short};
 
 /// Returns a line for each change from `before` to `after`. Without `before`, everything is new.
 pub fn between(before: Option<&StatusReport>, after: &StatusReport) -> Vec<String> {
-    difference(&before.map(lines_of).unwrap_or_default(), &lines_of(after))
+    difference(&before.map_or_default(lines_of), &lines_of(after))
 }
 
 /// Like [`between`], for two lists of machines.
@@ -44,7 +44,7 @@ pub fn between_inventories(before: Option<&Inventory>, after: &Inventory) -> Vec
             .chain(machines)
             .collect()
     };
-    difference(&before.map(lines_of).unwrap_or_default(), &lines_of(after))
+    difference(&before.map_or_default(lines_of), &lines_of(after))
 }
 
 fn difference(known: &BTreeMap<String, String>, now: &BTreeMap<String, String>) -> Vec<String> {

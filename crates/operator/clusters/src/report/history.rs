@@ -74,8 +74,7 @@ pub fn cause(
     let location = cause
         .location
         .as_ref()
-        .map(|it| format!(" ({it})"))
-        .unwrap_or_default();
+        .map_or_default(|it| format!(" ({it})"));
     let time = if entry.result == HistoryResult::Failed {
         ""
     } else {

@@ -225,7 +225,7 @@ async fn host_keys(url: &GitUrl, server: &str, stored: Option<String>) -> Result
     let mut connect = Command::new("git");
     let connected = output(connect.args(["ls-remote", "--", url.as_str(), "HEAD"])).await;
     known_host_keys(server).await.ok_or_else(|| {
-        let cause = connected.err().map(|it| it.to_string()).unwrap_or_default();
+        let cause = connected.err().map_or_default(|it| it.to_string());
         let cause = cause.lines().next().map(|it| format!(" ({})", it.trim()));
         Error::Refused(format!(
             "cannot find the SSH host key of {server} in ~/.ssh/known_hosts{}; check the URL, or use \

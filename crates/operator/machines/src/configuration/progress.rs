@@ -101,7 +101,7 @@ impl Progress {
         let previous = self.status.last_attempt.take();
         let commit = Some(desired.commit.to_string());
         let seconds = previous.iter().find(|it| it.commit == commit);
-        let seconds = seconds.map(|it| it.seconds.clone()).unwrap_or_default();
+        let seconds = seconds.map_or_default(|it| it.seconds.clone());
         let same = previous.filter(|it| it.input_hash.as_ref() == Some(&desired.input_hash));
         self.status.last_attempt = Some(Attempt {
             commit,
@@ -401,9 +401,7 @@ impl Progress {
         let staged = self.status.staged.as_ref();
         let message = format!(
             "{} is staged on the host and will be activated when spec.hold is false",
-            staged
-                .map(|staged| staged.system_path.as_str())
-                .unwrap_or_default()
+            staged.map_or_default(|staged| staged.system_path.as_str())
         );
         self.set(READY, ConditionStatus::False, reason, &message, now);
     }

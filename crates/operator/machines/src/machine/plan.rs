@@ -279,14 +279,10 @@ impl Draft<'_> {
     fn set_ready(&mut self) {
         self.status.observed_generation = self.machine.metadata.generation;
         let status = self.machine.status.as_ref();
-        let elsewhere = status
-            .map(|status| status.conditions.as_slice())
-            .unwrap_or_default();
+        let elsewhere = status.map_or_default(|status| status.conditions.as_slice());
         let (condition_status, reason, message) = if self.status.discoverable != Some(true) {
             let reachable = condition::find(&self.status.conditions, REACHABLE);
-            let message = reachable
-                .map(|reachable| reachable.message.clone())
-                .unwrap_or_default();
+            let message = reachable.map_or_default(|reachable| reachable.message.clone());
             (ConditionStatus::False, MachineReason::NotReachable, message)
         } else if let Some(duplicate) = condition::find(&self.status.conditions, DUPLICATE) {
             let message = duplicate.message.clone();
@@ -297,7 +293,7 @@ impl Draft<'_> {
             )
         } else if claim::has_leftovers(self.machine) {
             let cleanup = condition::find(elsewhere, NEEDS_CLEANUP);
-            let message = cleanup.map(|it| it.message.clone()).unwrap_or_default();
+            let message = cleanup.map_or_default(|it| it.message.clone());
             (
                 ConditionStatus::False,
                 MachineReason::ClusterRemains,
@@ -330,9 +326,7 @@ impl Draft<'_> {
             )
         } else if !condition::is_true(&self.status.conditions, HARDWARE_INSPECTED) {
             let inspected = condition::find(&self.status.conditions, HARDWARE_INSPECTED);
-            let message = inspected
-                .map(|inspected| inspected.message.clone())
-                .unwrap_or_default();
+            let message = inspected.map_or_default(|inspected| inspected.message.clone());
             (
                 ConditionStatus::False,
                 MachineReason::InspectionFailed,

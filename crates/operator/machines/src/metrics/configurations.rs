@@ -271,7 +271,7 @@ impl fmt::Debug for Configurations {
 
 impl Collector for Configurations {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let configurations = self.0.get().as_ref().map(Store::state).unwrap_or_default();
+        let configurations = self.0.get().as_ref().map_or_default(Store::state);
         let mut count: BTreeMap<String, u64> = BTreeMap::new();
         let mut reboots = encoder.encode_descriptor(
             "nio_reboot_required",

@@ -112,7 +112,7 @@ impl fmt::Debug for Machines {
 
 impl Collector for Machines {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let guarded = self.0.get().as_ref().map(Store::state).unwrap_or_default();
+        let guarded = self.0.get().as_ref().map_or_default(Store::state);
         let machines: Vec<&Machine> = guarded
             .iter()
             .filter_map(|guarded| guarded.0.as_ref().ok())

@@ -48,7 +48,7 @@ pub(crate) async fn maintain(shared: &Shared, permanent: Option<&str>) {
         let Some(map) = &stored else {
             continue;
         };
-        let current = map.as_ref().map(Service::of).unwrap_or_default();
+        let current = map.as_ref().map_or_default(Service::of);
         let desired = update(shared, &current, permanent, firewall);
         for problem in desired.problems.iter().filter(|it| !reported.contains(*it)) {
             tracing::warn!("network boot: {problem}");

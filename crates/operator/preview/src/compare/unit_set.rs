@@ -115,7 +115,7 @@ impl<'a> UnitSet<'a> {
             let package = self.systemd.package.as_deref();
             // Only services mention the store path of systemd.
             let package = package.filter(|_| name.ends_with(".service"));
-            return Some(package.map(UnitFile::in_package).unwrap_or_default());
+            return Some(package.map_or_default(UnitFile::in_package));
         }
         let (prefix, rest) = name.split_once('@')?;
         let (_, kind) = rest.rsplit_once('.').filter(|it| !it.0.is_empty())?;

@@ -15,7 +15,7 @@ impl Draft {
     pub(super) fn parse(query: &str) -> Self {
         let uri = format!("/?{query}").parse::<Uri>().ok();
         let fields = uri.and_then(|uri| Query::try_from_uri(&uri).ok());
-        Self(fields.map(|Query(fields)| fields).unwrap_or_default())
+        Self(fields.map_or_default(|Query(fields)| fields))
     }
 
     /// Returns a field without surrounding spaces. A missing field is empty.

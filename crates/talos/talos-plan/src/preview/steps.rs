@@ -23,7 +23,7 @@ pub(super) fn in_order(cluster: &Cluster, request: &Request) -> Vec<NodePlan> {
             role: node.role,
             is_leader: node.is_leader(),
             is_drained: cluster.drains(node),
-            notes: drift.map(|it| it.network_notes.clone()).unwrap_or_default(),
+            notes: drift.map_or_default(|it| it.network_notes.clone()),
             steps,
         }
     });

@@ -175,11 +175,7 @@ pub fn differences(running: &Configuration, wanted: &Configuration, talos: &str)
     let all = compare(running, wanted, version(talos));
     assert!(!format!("{all:?}").contains("hunter2"), "{all:?}");
     let lines = all.iter().map(|one| {
-        let origin = one
-            .origin
-            .as_ref()
-            .map(ToString::to_string)
-            .unwrap_or_default();
+        let origin = one.origin.as_ref().map_or_default(ToString::to_string);
         format!(
             "{} {origin}{}",
             one.path,

@@ -91,7 +91,7 @@ pub(super) fn assumed(readings: &[&Reading], notes: &BTreeMap<String, Note>) -> 
         is_ready: host.is_some(),
         is_unschedulable: notes.get(name).is_some_and(|note| note.cordoned),
         boot_id: host.and_then(|it| it.boot_id.clone()).unwrap_or_default(),
-        components: host.map(|it| it.components.clone()).unwrap_or_default(),
+        components: host.map_or_default(|it| it.components.clone()),
         note: notes.get(name).cloned(),
         pods: Vec::new(),
     };
@@ -114,7 +114,7 @@ fn summary(node: &Node) -> Result<NodeObject, Error> {
         name: node.name_any(),
         is_ready: conditions.any(|it| it.type_ == "Ready" && it.status == "True"),
         is_unschedulable: node.spec.as_ref().and_then(|it| it.unschedulable) == Some(true),
-        boot_id: info.map(|it| it.boot_id.clone()).unwrap_or_default(),
+        boot_id: info.map_or_default(|it| it.boot_id.clone()),
         components: kubelet
             .map(|it| (Component::Kubelet, it))
             .into_iter()

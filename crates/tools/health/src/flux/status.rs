@@ -279,7 +279,7 @@ pub fn changes(before: Option<&FluxReport>, after: &FluxReport) -> Vec<String> {
         });
         keyed.collect()
     };
-    let known = before.map(by_object).unwrap_or_default();
+    let known = before.map_or_default(by_object);
     let now = by_object(after);
     let changed = now
         .iter()

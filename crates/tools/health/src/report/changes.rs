@@ -9,7 +9,7 @@ use super::{Report, ReportedIssue};
 /// What is new, different or gone. Everything that is wrong, when there is nothing before. Nothing
 /// is gone while not everything could be checked.
 pub fn between(before: Option<&Report>, after: &Report) -> Vec<String> {
-    let known = before.map(by_object).unwrap_or_default();
+    let known = before.map_or_default(by_object);
     let now = by_object(after);
     let told = now
         .iter()

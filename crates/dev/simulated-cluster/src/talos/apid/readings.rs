@@ -148,7 +148,7 @@ pub fn client_configuration(call: &mut Request<'_>) -> Answered {
         )
     })?;
     let request: m::GenerateClientConfigurationRequest = call.decode()?;
-    let life = request.crt_ttl.as_ref().map(duration).unwrap_or_default();
+    let life = request.crt_ttl.as_ref().map_or_default(duration);
     if life.is_zero() {
         return Err(Refusal::invalid("crt_ttl should be positive"));
     }

@@ -116,7 +116,7 @@ fn event(kind: WatchEventType, resource: &[u8], old: Option<Vec<u8>>) -> Vec<u8>
         event_type: kind.into(),
         ..m::WatchEvent::default()
     };
-    let old = old.map(|old| field(3, old)).unwrap_or_default();
+    let old = old.map_or_default(|old| field(3, old));
     field(1, [field(1, resource), event.encode_to_vec(), old].concat())
 }
 

@@ -401,7 +401,7 @@ pub fn machine_state(
         }
         (existing, _) => existing.is_some(),
     };
-    let record = existing.map(NodeChange::of).unwrap_or_default();
+    let record = existing.map_or_default(NodeChange::of);
     let is_untouched =
         |existing: &&NixosConfiguration| existing.spec.hold && record.changing_since.is_none();
     let runs_desired = existing
@@ -431,8 +431,7 @@ pub fn machine_state(
         departure: None,
         placement: view
             .machine
-            .map(|it| Placement::of(&observed.cluster, it, role))
-            .unwrap_or_default(),
+            .map_or_default(|it| Placement::of(&observed.cluster, it, role)),
 
         join: JoinState::of(inventory, machine, &node),
         disk: disk::of(inventory, machine, desired, &node),

@@ -65,7 +65,7 @@ impl Topology {
     /// The part of `cluster.nix` that is the same for all machines: everything except the join target.
     pub fn to_nix(&self) -> String {
         let name = quote(&self.cluster);
-        let endpoint = self.endpoint.as_ref().map(endpoint).unwrap_or_default();
+        let endpoint = self.endpoint.as_ref().map_or_default(endpoint);
         let taint = match self.startup_taint {
             true => format!("  startupTaint = {};\n", quote(labels::UNINITIALIZED)),
             false => String::new(),

@@ -278,8 +278,7 @@ fn waiting(observed: &Observed, to_delete: &[&NixosConfiguration], later: &str) 
             let why = status
                 .and_then(|status| condition::find(&status.conditions, READY))
                 .filter(|ready| ready.status != "True")
-                .map(|ready| format!(" ({}: {})", ready.reason, ready.message))
-                .unwrap_or_default();
+                .map_or_default(|ready| format!(" ({}: {})", ready.reason, ready.message));
             format!("{}{why}", configuration.spec.machine_ref.name)
         })
         .collect();

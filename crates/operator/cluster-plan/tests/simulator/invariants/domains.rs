@@ -35,8 +35,7 @@ pub(super) fn of_plan(
     let record = |name: &MachineName| {
         observed
             .configuration_of(name)
-            .map(NodeChange::of)
-            .unwrap_or_default()
+            .map_or_default(NodeChange::of)
     };
     let works = |name: &MachineName| {
         workers.contains(name)

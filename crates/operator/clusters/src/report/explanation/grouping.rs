@@ -40,8 +40,7 @@ pub(super) fn group<'a, T>(
         let location = cause
             .location
             .as_ref()
-            .map(|it| format!(" (at {it})"))
-            .unwrap_or_default();
+            .map_or_default(|it| format!(" (at {it})"));
         let shape = cause.headline.replace(address, "").replace(name, "") + &location;
         let Some(known) = groups
             .iter_mut()

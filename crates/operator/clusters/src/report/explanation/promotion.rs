@@ -24,9 +24,7 @@ pub(super) fn add(subject: &Subject<'_>, notices: &mut Vec<Notice>) -> Option<()
         .due_at
         .as_ref()
         .map(|it| it.0.duration_since(subject.now).as_secs().max(0));
-    let left = left
-        .map(|it| format!(", in {}", nico_terminal::age::of(it)))
-        .unwrap_or_default();
+    let left = left.map_or_default(|it| format!(", in {}", nico_terminal::age::of(it)));
     let (level, what, next_step) = match status.state {
         PromotionState::Current => return None,
         PromotionState::Waiting => (

@@ -92,8 +92,7 @@ fn facts<'a>(subject: &Subject<'a>, name: &str) -> Facts<'a> {
         .snapshot
         .machines
         .get(&subject.report.namespace, name)
-        .map(Machine::facts)
-        .unwrap_or_default()
+        .map_or_default(Machine::facts)
 }
 
 /// A notice with the step that the restart is at, or the blocker that it waits for.
@@ -112,9 +111,7 @@ fn in_progress(subject: &Subject<'_>, reason: &str, what: String, next_step: Str
         },
         reason: reason.to_owned(),
         what,
-        cause: blocker
-            .map(|it| Cause::of(&it.message).headline)
-            .unwrap_or_default(),
+        cause: blocker.map_or_default(|it| Cause::of(&it.message).headline),
         next_step,
         ..Notice::default()
     }

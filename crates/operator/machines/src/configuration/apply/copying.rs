@@ -61,7 +61,7 @@ impl Run<'_> {
             unchanged,
             differences,
             settings: changes,
-            startup_files: restart.map(|it| it.files).unwrap_or_default(),
+            startup_files: restart.map_or_default(|it| it.files),
             commit: self.attempt.desired.commit.to_string(),
             system_path: system.to_string(),
             configuration_hash: Some(self.attempt.desired.configuration_hash.clone()),

@@ -123,7 +123,7 @@ mod tests {
         let output = String::from_utf8(output.stdout).unwrap() + more_output;
         let facts = json!({"os": {"id": "nixos", "variantId": variant}});
         let checked = check(&layout, Facts::new(facts.as_object()), &output);
-        checked.err().map(|it| it.to_string()).unwrap_or_default()
+        checked.err().map_or_default(|it| it.to_string())
     }
 
     #[test]

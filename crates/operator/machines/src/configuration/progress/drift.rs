@@ -40,7 +40,7 @@ impl Progress {
     /// Repeats the drift that was reported earlier for the current generation.
     pub(in super::super) fn still_drifted(&mut self, now: Timestamp) {
         let reported = condition::find(&self.status.conditions, ACTIVATED);
-        let message = reported.map(|it| it.message.clone()).unwrap_or_default();
+        let message = reported.map_or_default(|it| it.message.clone());
         self.drifted(&message, now);
         self.set(STALLED, ConditionStatus::False, Reason::Drifted, "", now);
     }

@@ -22,7 +22,7 @@ fn cell(value: &Value) -> Markup {
 }
 
 fn bytes(value: &Value) -> String {
-    value.as_u64().map(size).unwrap_or_default()
+    value.as_u64().map_or_default(size)
 }
 
 /// Renders the key figures.

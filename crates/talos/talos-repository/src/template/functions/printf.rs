@@ -241,7 +241,7 @@ impl Directive<'_> {
             }
             'U' => {
                 let shown = letter.filter(|it| self.has('#') && is_printable(*it));
-                let shown = shown.map(|it| format!(" '{it}'")).unwrap_or_default();
+                let shown = shown.map_or_default(|it| format!(" '{it}'"));
                 let length = self.precision.unwrap_or(0).max(4);
                 return Some(self.spaced(&format!("U+{:0length$X}{shown}", number as u64)));
             }

@@ -111,8 +111,7 @@ impl Report<'_> {
         let (cause, name) = (outage.describe_loss(voters), self.observed.name());
         let advice = outage
             .remedy(voters)
-            .map(|it| format!("; if they are lost for good, run `nico {it} {name}`"))
-            .unwrap_or_default();
+            .map_or_default(|it| format!("; if they are lost for good, run `nico {it} {name}`"));
         let message = format!("etcd has lost its quorum: {cause}{advice}");
         Some(ConditionState::new(false, Reason::EtcdQuorumLost, message))
     }

@@ -128,7 +128,7 @@ impl Report<'_> {
                 let progress = member.progress()?;
                 (
                     member.machine.to_string(),
-                    progress.step.map(FailedStep::from).unwrap_or_default(),
+                    progress.step.map_or_default(FailedStep::from),
                     progress.message.clone(),
                 )
             }

@@ -393,11 +393,7 @@ impl Conversion<'_> {
     }
 
     fn record(&self) -> Result<NodeChange, Blocker> {
-        let record = self
-            .view
-            .configuration
-            .map(NodeChange::of)
-            .unwrap_or_default();
+        let record = self.view.configuration.map_or_default(NodeChange::of);
         match record.unreadable {
             Some(error) => Err(Blocker::of_configuration(self.machine, error)),
             None => Ok(record),
@@ -467,8 +463,7 @@ impl Conversion<'_> {
 fn durations_after(machine: &MachineView<'_>, step: &Move, now: Timestamp) -> Durations {
     let stored = machine
         .configuration
-        .map(NodeChange::without_previous)
-        .unwrap_or_default()
+        .map_or_default(NodeChange::without_previous)
         .durations;
     let since = |start: Option<Timestamp>| Some(now.duration_since(start?).as_secs().max(0));
     match step {

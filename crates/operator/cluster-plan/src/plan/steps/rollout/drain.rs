@@ -205,7 +205,7 @@ pub(super) fn advance(planner: &mut Planner<'_>, machine: &MachineState, change:
         return false;
     };
     let left = Left::of(input, machine).filter(|_| pods.is_blocked);
-    let requested = left.map(|it| it.requested()).unwrap_or_default();
+    let requested = left.map_or_default(|it| it.requested());
     for pod in pods.evict.iter().chain(&requested) {
         let eviction = Action::EvictPod {
             machine: machine.machine.clone(),

@@ -80,7 +80,7 @@ fn undo(machine: &MachineState, is_harmless: bool) -> Undo {
         _ => Undo::Disruptive,
     };
     match machine.record.changing_since {
-        Some(_) => own.max(machine.watch().map(|it| it.undo).unwrap_or_default()),
+        Some(_) => own.max(machine.watch().map_or_default(|it| it.undo)),
         None => own,
     }
 }

@@ -15,7 +15,7 @@ pub(super) fn keep_out(planner: &mut Planner<'_>) {
             return;
         };
         let (machine, power) = (&replaced.machine, &replaced.power);
-        let replaced_at = power.remediation.last.map(|it| it.1).unwrap_or_default();
+        let replaced_at = power.remediation.last.map_or_default(|it| it.1);
         let switch = power.switch.as_ref().filter(|it| it.since >= replaced_at);
         let step = match &replaced.node {
             Some(node) if power.is_off(input.now) && !node.ready && !node.is_deleted => {
