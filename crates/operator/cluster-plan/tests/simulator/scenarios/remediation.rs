@@ -1,8 +1,16 @@
 //! The repair of unhealthy nodes.
 
 use super::*;
+use crate::cluster::{CONTROL_PLANE, NodeObject};
 use crate::events::Distribution;
 use crate::events::Event::{PowerOff, Strand, ToggleSsh};
+
+fn is_out_of_service(node: &NodeObject) -> bool {
+    node.settings
+        .taints
+        .iter()
+        .any(|it| it.key != CONTROL_PLANE)
+}
 
 /// Plays events in a cluster with three workers and a spare, and then 35 minutes in which the operator keeps crashing.
 /// Returns the operations, each with the number of its host.
@@ -19,7 +27,7 @@ fn repairs(distribution: Distribution, control_planes: usize, events: &[Event]) 
         world.clusters[0]
             .nodes
             .get(&name)
-            .is_some_and(|it| !it.settings.taints.is_empty())
+            .is_some_and(is_out_of_service)
     };
     let crash = vec![Event::Operate(0), Event::Operate(0), Event::Crash(0)];
     let work = [
@@ -62,7 +70,7 @@ fn is_ready(world: &World) -> bool {
         && cluster
             .nodes
             .values()
-            .all(|it| it.settings.taints.is_empty() && !it.unschedulable)
+            .all(|it| !is_out_of_service(it) && !it.unschedulable)
 }
 
 #[test]
