@@ -80,7 +80,9 @@ pub fn open_shell(id: Option<&str>) -> Result<(), ShellError> {
 fn greeting(tutorial: &Tutorial, programs: &Programs) -> String {
     let kubernetes = match programs {
         Programs::Simulated => "simulated, without Pods".to_owned(),
-        Programs::Kubeadm(_) => "real; pass `--distribution kubeadm` to `nico init`".to_owned(),
+        Programs::Kubeadm(_) => {
+            "real; pass `--distribution kubeadm --virtual-ip 10.0.0.10` to `nico init`".to_owned()
+        }
         Programs::Release(real) => format!(
             "real; pass `--distribution {}` to `nico init`",
             real.distribution()
