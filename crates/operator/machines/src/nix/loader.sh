@@ -109,7 +109,8 @@ systemd_boot_trial() (
   for file; do
     grep -qwF "init=$init" "$file" || continue
     sed -n 's/^\(linux\|initrd\|devicetree\)  *//p' "$file" | while read -r path; do [ -f "$partition/$path" ] || exit; done || continue
-    exec sed "s|^options .*|& $parameters|; s/^title .*/title NICO trial/; /^sort-key/d" "$file"
+    sed "s|^options .*|& $parameters|; s/^title .*/title NICO trial/; /^sort-key/d" "$file"
+    exit
   done
   exit 1
 )
