@@ -138,6 +138,13 @@ pub async fn restore_onto_new_machines(cluster: &mut Cluster<'_>) -> Result<()> 
     }
     cluster.add_machines(&[("new-01", 31)]).await?;
     cluster.apply().await?;
+    cluster
+        .wait_for("the removal of the lost nodes", async |it| {
+            ensure!(!it.pending_removals.is_empty(), "{it:?}");
+            Ok(())
+        })
+        .await?;
+    cluster.nico(&["approve", "home", "--yes"]).await?;
     let restored = cluster.nico(&RESTORE);
     let is_replacing = "grep -E 'replac|ready' /var/lib/kubelet/nico-restore/stage";
     cluster
