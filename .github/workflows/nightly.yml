@@ -81,10 +81,12 @@ jobs:
       - uses: actions/checkout@v5
       - uses: cachix/install-nix-action@v31
       - name: Download the inputs of the example flake
+        env:
+          NIXPKGS: ${{ matrix.nixpkgs }}
         run: |
           for input in nixpkgs disko; do
             url=$(nix eval --raw --file examples/flake/flake.nix "inputs.$input.url")
-            [ "$input ${{ matrix.nixpkgs }}" != "nixpkgs unstable" ] || url=github:NixOS/nixpkgs/nixos-unstable
+            [ "$input $NIXPKGS" != "nixpkgs unstable" ] || url=github:NixOS/nixpkgs/nixos-unstable
             cp -r "$(nix flake prefetch --json "$url" | jq -r .storePath)" "$RUNNER_TEMP/$input"
             echo "NICO_${input^^}=$RUNNER_TEMP/$input" >>"$GITHUB_ENV"
           done
