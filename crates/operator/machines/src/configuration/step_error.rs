@@ -46,13 +46,14 @@ pub(super) enum StepError {
     WrongRole { unit: String },
     #[error(
         "{place} reads {file} beside the flake, but NICO keeps secrets out of the world-readable Nix store. \
-         Write \"{HOST_FILES}/{file}\" there instead, and push. If the evaluation needs the content, set {way_out}"
+         Write \"{HOST_FILES}/{file}\" there instead, and push{}",
+        unsafe_setting.as_ref().map_or_default(|it| format!(". If the evaluation needs the content, set {it}"))
     )]
     NeedsSecret {
         place: String,
         file: String,
-        /// The field that puts the secret into the Nix store.
-        way_out: String,
+        /// The setting that puts the file into the Nix store, if there is one.
+        unsafe_setting: Option<String>,
     },
     #[error(
         "this system cannot be built again, because an earlier version of NICO built it with secrets in the Nix \

@@ -4,6 +4,7 @@
 //! Either gives a system without the secret. So the flake is also evaluated with a placeholder.
 
 use kube::ResourceExt;
+use nico_api::kubernetes_cluster::SecretFile;
 use nico_api::labels::{ADOPTED, CLUSTER};
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::ValueType;
@@ -39,15 +40,11 @@ impl Run<'_> {
                 with => with?,
             };
             if mention.is_path || self.derivation_with(UNREAD, workspace).await? == without {
-                let way_out = match self.configuration.labels().contains_key(CLUSTER) {
-                    true => format!("`unsafeSecretsInNixStore: [{file}]` in the KubernetesCluster"),
-                    false => "`unsafeInNixStore: true` for that file".to_owned(),
-                };
-                let place = mention.place;
+                let is_member = self.configuration.labels().contains_key(CLUSTER);
                 return Err(StepError::NeedsSecret {
-                    place,
+                    place: mention.place,
+                    unsafe_setting: unsafe_setting(&file, is_member),
                     file,
-                    way_out,
                 });
             }
         }
@@ -100,6 +97,38 @@ impl Run<'_> {
             Ok(evaluated) => Ok(Some(evaluated.derivation)),
             Err(error) if error.category() == Category::InvalidInput => Ok(None),
             Err(error) => Err(error),
+        }
+    }
+}
+
+/// The setting that puts `file` into the Nix store. A cluster has none for the public half of a machine's key.
+fn unsafe_setting(file: &str, is_member: bool) -> Option<String> {
+    if !is_member {
+        return Some("`unsafeInNixStore: true` for that file".to_owned());
+    }
+    serde_json::from_value::<SecretFile>(file.into()).ok()?;
+    Some(format!(
+        "`unsafeSecretsInNixStore: [{file}]` in the KubernetesCluster"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refusal_names_only_a_setting_that_the_api_accepts() {
+        for (file, is_member, ending) in [
+            ("token", false, "`unsafeInNixStore: true` for that file"),
+            ("join-token", true, "[join-token]` in the KubernetesCluster"),
+            ("machine-ssh-key.pub", true, "there instead, and push"),
+        ] {
+            let refusal = StepError::NeedsSecret {
+                place: "flake.nix:1".to_owned(),
+                file: file.to_owned(),
+                unsafe_setting: unsafe_setting(file, is_member),
+            };
+            assert!(refusal.to_string().ends_with(ending), "{refusal}");
         }
     }
 }
