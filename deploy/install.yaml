@@ -853,8 +853,8 @@ spec:
                 type: boolean
               deletionProtection:
                 description: |-
-                  Whether every deletion except that of `nico delete` is refused. Without this field, another deletion resets
-                  the hosts after a backup, if the cluster has no claimed volume.
+                  Whether only `nico delete` can delete the cluster. Without this field, `kubectl delete` also resets the
+                  hosts, but only after a backup, and only if no volume is claimed.
                 type: boolean
               deliverSshKey:
                 description: |-
@@ -1659,7 +1659,7 @@ spec:
                     x-kubernetes-list-type: map
                 type: object
               secretDelivery:
-                description: Delivery method of an additional file.
+                description: "Has no effect: NICO always writes the secrets to the hosts."
                 enum:
                 - Flake
                 - Host

@@ -43,11 +43,12 @@ pub(crate) struct RestoreArguments {
     /// Restore even if the data directory already contains objects. They are moved to `backups`.
     #[arg(long)]
     force: bool,
-    /// Revoke all kubeconfigs and ServiceAccount tokens in the backup, also in the data directory that it came from.
-    /// In any other they are revoked anyway, because a backup does not know of later revocations.
+    /// Revoke all kubeconfigs and ServiceAccount tokens, even if the backup is restored into the data directory that
+    /// it came from. A restore into any other directory revokes them by default.
     #[arg(long)]
     revoke_kubeconfigs: bool,
-    /// Keep them in a new data directory too. Those that were revoked after the backup then work again.
+    /// Keep the backup's kubeconfigs and ServiceAccount tokens valid in a new data directory. Those that were
+    /// revoked after the backup then work again.
     #[arg(long, conflicts_with = "revoke_kubeconfigs")]
     keep_kubeconfigs: bool,
 }

@@ -15,7 +15,7 @@ use super::notifications::Provider;
 use super::restart::Before;
 use super::status::KubernetesClusterStatus;
 use crate::etcd_backup::BackupPolicy;
-use crate::nixos_configuration::{Delivery, RebootPolicy};
+use crate::nixos_configuration::RebootPolicy;
 use crate::references::LocalReference;
 use crate::remediation::Remediation;
 
@@ -164,9 +164,10 @@ pub struct KubernetesClusterSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 3))]
     pub unsafe_secrets_in_nix_store: Vec<SecretFile>,
-    /// Has no effect.
+    /// Has no effect: NICO always writes the secrets to the hosts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub secret_delivery: Option<Delivery>,
+    #[schemars(extend("enum" = ["Flake", "Host"]))]
+    pub secret_delivery: Option<String>,
     /// Whether each machine receives an SSH key pair of its own, as the files `machine-ssh-key` and
     /// `machine-ssh-key.pub`. Defaults to true.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -182,8 +183,8 @@ pub struct KubernetesClusterSpec {
     /// This field cannot be changed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub adopted: bool,
-    /// Whether every deletion except that of `nico delete` is refused. Without this field, another deletion resets
-    /// the hosts after a backup, if the cluster has no claimed volume.
+    /// Whether only `nico delete` can delete the cluster. Without this field, `kubectl delete` also resets the
+    /// hosts, but only after a backup, and only if no volume is claimed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub deletion_protection: bool,
     /// Pauses the rollout. Updates in progress are completed.

@@ -484,7 +484,7 @@ mod tests {
         );
         assert_eq!(
             same,
-            revision(|c| c.spec.secret_delivery = Some(Delivery::Flake))
+            revision(|c| c.spec.secret_delivery = Some("Flake".to_owned()))
         );
         assert_ne!(
             same,

@@ -186,7 +186,7 @@ fn secrets_that_an_earlier_version_has_exposed_count_as_protected_once_they_are_
 #[test]
 fn only_the_unsafe_field_puts_a_secret_into_the_store() {
     let mut world = with_login();
-    world.observed.cluster.spec.secret_delivery = Some(Delivery::Flake);
+    world.observed.cluster.spec.secret_delivery = Some("Flake".to_owned());
     assert_eq!(action_names(&world), [""; 0]);
     world.observed.cluster.spec.unsafe_secrets_in_nix_store = vec![SecretFile::JoinToken];
     run(&mut world);
