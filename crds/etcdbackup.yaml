@@ -130,6 +130,11 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              copies:
+                description: The Machines that had a copy of the file when NICO last reached them.
+                items:
+                  type: string
+                type: array
               distribution:
                 description: The Kubernetes distribution. Absent if NICO does not know it.
                 nullable: true
@@ -164,7 +169,9 @@ spec:
                 nullable: true
                 type: string
               location:
-                description: The path or the URL of the file.
+                description: >-
+                  The path or the URL of the file. Absent if the operator has no storage of its
+                  own.
                 nullable: true
                 type: string
               message:
@@ -183,7 +190,7 @@ spec:
               s3:
                 description: >-
                   An S3 bucket for the backups. By default, they are in the operator's backup
-                  directory.
+                  directory, and the newest on nodes too.
                 nullable: true
                 properties:
                   bucket:
@@ -224,11 +231,24 @@ spec:
                 - bucket
                 - credentialsRef
                 type: object
+              sealedKey:
+                description: An age key that opens only this backup, encrypted to those SSH keys.
+                nullable: true
+                type: string
+              sha256:
+                description: The SHA-256 of the file, by which NICO checks a copy.
+                nullable: true
+                type: string
               size:
                 description: The size of the file in bytes.
                 format: int64
                 nullable: true
                 type: integer
+              sshKeys:
+                description: The fingerprints of the SSH keys that open the backup.
+                items:
+                  type: string
+                type: array
               startedAt:
                 description: Time at which the snapshot was started.
                 format: date-time

@@ -69,9 +69,9 @@ spec:
                   This field cannot be changed.
                 type: boolean
               backup:
-                description: |-
-                  Backups of etcd: on a schedule, before a Kubernetes upgrade, and before the cluster is deleted.
-                  Without this field, backups are taken only on request.
+                description: >-
+                  The schedule, the storage and the key of the etcd backups. Without this field,
+                  its defaults apply.
                 nullable: true
                 properties:
                   interval:
@@ -107,7 +107,7 @@ spec:
                   s3:
                     description: >-
                       An S3 bucket for the backups. By default, they are in the operator's backup
-                      directory.
+                      directory, and the newest on nodes too.
                     nullable: true
                     properties:
                       bucket:
@@ -542,6 +542,8 @@ spec:
                 description: |-
                   Whether a host reboots once if NICO cannot log in after its rollback, and its network still differs from before the
                   change. With power control, NICO cycles a host that stays silent. A host that may need a passphrase is spared.
+                  Defaults to true.
+                nullable: true
                 type: boolean
               recurseSubmodules:
                 description: |-
@@ -1076,9 +1078,9 @@ spec:
                     type: string
                   waitForWorkloads:
                     description: |-
-                      If set, the next node is drained only when every workload that a drain has disturbed has as many ready Pods as
-                      before, and a drain keeps the last ready replica of a workload until another is ready. A workload that has not
-                      recovered after this time stops the rollout.
+                      Time that a workload gets to recover from a drain, after which the rollout stops. Until then, the next node is not
+                      drained, and a drain keeps the last ready replica until another is ready. Defaults to 10 minutes. `0s` switches
+                      this protection off.
                     pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
                     type: string
                   watchTime:
@@ -1169,8 +1171,9 @@ spec:
                 type: string
               startupTaint:
                 description: |-
-                  Whether new Nodes register with a taint that keeps Pods away until NICO has applied their Machine's `spec.node`. The
-                  flake receives the taint in `cluster.nix`, so changing this field starts a rollout.
+                  Whether new Nodes register with a taint that keeps Pods away until NICO has applied their Machine's `spec.node`.
+                  Defaults to true. The flake receives the taint in `cluster.nix`, so changing this field starts a rollout.
+                nullable: true
                 type: boolean
               unsafeSecretsInNixStore:
                 description: |-
@@ -1514,9 +1517,7 @@ spec:
                 nullable: true
                 type: string
               disturbedWorkloads:
-                description: >-
-                  The workloads that a drain has disturbed, until they have recovered. Only with
-                  `rollout.waitForWorkloads`.
+                description: The workloads that a drain has disturbed, until they have recovered.
                 items:
                   description: >-
                     A workload whose Pods a drain evicts, and that has to be as available again
@@ -1822,9 +1823,24 @@ spec:
                 description: The last successful backup of etcd.
                 nullable: true
                 properties:
+                  copies:
+                    description: The Machines that have a copy of the file.
+                    items:
+                      type: string
+                    type: array
+                  location:
+                    description: >-
+                      The path or the URL of its file. Absent if the operator has no storage of its
+                      own.
+                    nullable: true
+                    type: string
                   name:
                     description: Name of the EtcdBackup.
                     type: string
+                  opensWithSshKey:
+                    default: false
+                    description: Whether an SSH key opens the backup.
+                    type: boolean
                   size:
                     description: The size of its file in bytes.
                     format: int64

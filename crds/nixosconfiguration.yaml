@@ -99,7 +99,8 @@ spec:
                   rebootAfterLockout:
                     description: |-
                       Whether the host reboots once if NICO cannot log in after a rollback, and its network still differs from before the
-                      change. For the nodes of a cluster, set the cluster's field of this name.
+                      change. For the nodes of a cluster, set the cluster's field of this name. Defaults to true.
+                    nullable: true
                     type: boolean
                   rollback:
                     description: >-

@@ -146,6 +146,11 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              copies:
+                description: The Machines that had a copy of the file when NICO last reached them.
+                items:
+                  type: string
+                type: array
               distribution:
                 description: The Kubernetes distribution. Absent if NICO does not know it.
                 nullable: true
@@ -180,7 +185,9 @@ spec:
                 nullable: true
                 type: string
               location:
-                description: The path or the URL of the file.
+                description: >-
+                  The path or the URL of the file. Absent if the operator has no storage of its
+                  own.
                 nullable: true
                 type: string
               message:
@@ -199,7 +206,7 @@ spec:
               s3:
                 description: >-
                   An S3 bucket for the backups. By default, they are in the operator's backup
-                  directory.
+                  directory, and the newest on nodes too.
                 nullable: true
                 properties:
                   bucket:
@@ -240,11 +247,24 @@ spec:
                 - bucket
                 - credentialsRef
                 type: object
+              sealedKey:
+                description: An age key that opens only this backup, encrypted to those SSH keys.
+                nullable: true
+                type: string
+              sha256:
+                description: The SHA-256 of the file, by which NICO checks a copy.
+                nullable: true
+                type: string
               size:
                 description: The size of the file in bytes.
                 format: int64
                 nullable: true
                 type: integer
+              sshKeys:
+                description: The fingerprints of the SSH keys that open the backup.
+                items:
+                  type: string
+                type: array
               startedAt:
                 description: Time at which the snapshot was started.
                 format: date-time
@@ -567,9 +587,9 @@ spec:
                   This field cannot be changed.
                 type: boolean
               backup:
-                description: |-
-                  Backups of etcd: on a schedule, before a Kubernetes upgrade, and before the cluster is deleted.
-                  Without this field, backups are taken only on request.
+                description: >-
+                  The schedule, the storage and the key of the etcd backups. Without this field,
+                  its defaults apply.
                 nullable: true
                 properties:
                   interval:
@@ -605,7 +625,7 @@ spec:
                   s3:
                     description: >-
                       An S3 bucket for the backups. By default, they are in the operator's backup
-                      directory.
+                      directory, and the newest on nodes too.
                     nullable: true
                     properties:
                       bucket:
@@ -1040,6 +1060,8 @@ spec:
                 description: |-
                   Whether a host reboots once if NICO cannot log in after its rollback, and its network still differs from before the
                   change. With power control, NICO cycles a host that stays silent. A host that may need a passphrase is spared.
+                  Defaults to true.
+                nullable: true
                 type: boolean
               recurseSubmodules:
                 description: |-
@@ -1574,9 +1596,9 @@ spec:
                     type: string
                   waitForWorkloads:
                     description: |-
-                      If set, the next node is drained only when every workload that a drain has disturbed has as many ready Pods as
-                      before, and a drain keeps the last ready replica of a workload until another is ready. A workload that has not
-                      recovered after this time stops the rollout.
+                      Time that a workload gets to recover from a drain, after which the rollout stops. Until then, the next node is not
+                      drained, and a drain keeps the last ready replica until another is ready. Defaults to 10 minutes. `0s` switches
+                      this protection off.
                     pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d))+$
                     type: string
                   watchTime:
@@ -1667,8 +1689,9 @@ spec:
                 type: string
               startupTaint:
                 description: |-
-                  Whether new Nodes register with a taint that keeps Pods away until NICO has applied their Machine's `spec.node`. The
-                  flake receives the taint in `cluster.nix`, so changing this field starts a rollout.
+                  Whether new Nodes register with a taint that keeps Pods away until NICO has applied their Machine's `spec.node`.
+                  Defaults to true. The flake receives the taint in `cluster.nix`, so changing this field starts a rollout.
+                nullable: true
                 type: boolean
               unsafeSecretsInNixStore:
                 description: |-
@@ -2012,9 +2035,7 @@ spec:
                 nullable: true
                 type: string
               disturbedWorkloads:
-                description: >-
-                  The workloads that a drain has disturbed, until they have recovered. Only with
-                  `rollout.waitForWorkloads`.
+                description: The workloads that a drain has disturbed, until they have recovered.
                 items:
                   description: >-
                     A workload whose Pods a drain evicts, and that has to be as available again
@@ -2320,9 +2341,24 @@ spec:
                 description: The last successful backup of etcd.
                 nullable: true
                 properties:
+                  copies:
+                    description: The Machines that have a copy of the file.
+                    items:
+                      type: string
+                    type: array
+                  location:
+                    description: >-
+                      The path or the URL of its file. Absent if the operator has no storage of its
+                      own.
+                    nullable: true
+                    type: string
                   name:
                     description: Name of the EtcdBackup.
                     type: string
+                  opensWithSshKey:
+                    default: false
+                    description: Whether an SSH key opens the backup.
+                    type: boolean
                   size:
                     description: The size of its file in bytes.
                     format: int64
@@ -4086,7 +4122,8 @@ spec:
                   rebootAfterLockout:
                     description: |-
                       Whether the host reboots once if NICO cannot log in after a rollback, and its network still differs from before the
-                      change. For the nodes of a cluster, set the cluster's field of this name.
+                      change. For the nodes of a cluster, set the cluster's field of this name. Defaults to true.
+                    nullable: true
                     type: boolean
                   rollback:
                     description: >-
@@ -5102,7 +5139,7 @@ spec:
           volumeMounts:
             - {name: store, mountPath: /nix}
             - {name: mirrors, mountPath: /var/lib/nico}
-            - {name: backups, mountPath: /var/lib/nico-backups}
+            - {name: backups, mountPath: /var/lib/nico/etcd-backups}
             - {name: tmp, mountPath: /tmp}
             - {name: token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       volumes:

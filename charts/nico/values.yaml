@@ -54,8 +54,8 @@ volumes:
   store: {persistent: false, size: 50Gi, storageClass: ""}
   # Mirrors of Git repositories.
   mirrors: {persistent: false, size: 5Gi, storageClass: ""}
-  # The etcd backups of clusters without `spec.backup.s3`. They fail unless this volume is persistent. Its claim is
-  # kept when the chart is uninstalled.
+  # The etcd backups of clusters without `spec.backup.s3`. The nodes have the newest ones, and a persistent volume
+  # has older ones too. Its claim is kept when the chart is uninstalled.
   backups: {persistent: false, size: 20Gi, storageClass: ""}
 
 # Resources for the Prometheus Operator. Set the labels that your Prometheus selects.

@@ -95,8 +95,10 @@ spec:
           volumeMounts:
             - {name: store, mountPath: /nix}
             - {name: mirrors, mountPath: /var/lib/nico}
-            {{- if .Values.volumes.backups }}
+            {{- if (.Values.volumes.backups).persistent }}
             - {name: backups, mountPath: /var/lib/nico-backups}
+            {{- else if .Values.volumes.backups }}
+            - {name: backups, mountPath: /var/lib/nico/etcd-backups}
             {{- end }}
             - {name: tmp, mountPath: /tmp}
             - {name: token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}

@@ -5,6 +5,7 @@ mod claims;
 mod kinds;
 mod namespaces;
 mod netboot;
+mod restored_tokens;
 mod settings;
 mod tools;
 
@@ -317,7 +318,16 @@ async fn control(
         compare,
     );
     let backups = async {
-        nico_backups::run(context.clone(), arguments.backups()).await;
+        let settings = arguments.backups();
+        let access = nico_ssh::Access::new(
+            context.client.clone(),
+            &context.namespace,
+            settings.allow_cross_namespace_secrets,
+        );
+        tokio::join!(
+            nico_backups::run(context.clone(), settings),
+            restored_tokens::run(context.clone(), access),
+        );
         Ok(())
     };
     let notifications = async {

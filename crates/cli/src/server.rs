@@ -260,7 +260,6 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         .identity
         .get_or_insert_with(|| "nico-server".to_owned());
     let mut server = Server::start(folder, options).await?;
-    server.set_etcd_backup_directory(&etcd_backups);
     if is_recovered {
         restore::resume(&server.client()).await?;
         let files = Connection::default().kubeconfig_files();
@@ -272,7 +271,7 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         &namespace,
         settings.backups().allow_cross_namespace_secrets,
     );
-    server.copy_backups_to_nodes(ssh.for_changes(&Fence::open()), &etcd_backups);
+    server.copy_backups_to_nodes(ssh.for_changes(&Fence::open()));
     if let Some(cluster) = arguments.backup_to.as_deref().filter(|it| !it.is_empty()) {
         let (namespace, name) = cluster.split_once('/').unwrap_or(("default", cluster));
         server.back_up_to(namespace, name);

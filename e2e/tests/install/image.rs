@@ -39,13 +39,12 @@ fn build(folder: &Path) -> Result<PathBuf> {
     Ok(folder.join("bundle"))
 }
 
-/// Installs the chart as the manual says, for a repository in a folder, with backups and without a binary cache.
+/// Installs the chart as the manual says, for a repository in a folder, without a binary cache.
 fn install(lab: &Lab, helm: &Helm) -> Result<()> {
     let repository = lab.stack.sandbox().directory().join("repository");
     let printed = manual::marked("chart")[0].calls("helm")[0][1..].join(" ");
     let values = format!(
         "env.NIO_ALLOW_FILE_URLS=true,env.NIO_MACHINE_DISCOVERY_INTERVAL=5s,nixConfig.substitute=false,nixConfig.min-free=1M,\
-         volumes.backups.persistent=true,\
          extraVolumes[0].name=git,extraVolumes[0].hostPath.path={},\
          extraVolumeMounts[0].name=git,extraVolumeMounts[0].mountPath=/srv/git,crds.install=false",
         repository.display()
@@ -76,8 +75,7 @@ async fn the_operator_of_the_image_makes_a_cluster_and_every_query_answers() -> 
             &lab.cluster("home")
                 .replace(&lab.stack.sandbox().repository().url(), "file:///srv/git")
                 .replace(", cp-02, cp-03", "")
-                .replace("count: 2", "count: 1")
-                .replace("spec:\n", "spec:\n  backup: {}\n"),
+                .replace("count: 2", "count: 1"),
         )
         .await?;
         condition(&lab.clusters(), "home", "Ready", "True").await?;

@@ -179,7 +179,7 @@ impl<'a> Team<'a> {
             (&format!("machines logs {host}"), "k3s"),
             (&format!("machines exec {host} -- echo inside"), "inside"),
             ("kubeconfig home --file -", "client-key-data"),
-            ("etcd backups home", "backup"),
+            ("etcd backups home", "Succeeded"),
             ("pause home", "home"),
             ("resume home", "home"),
             ("reconcile home", "home"),

@@ -79,7 +79,7 @@ pub async fn roll_out(lab: &Lab) -> Result<[f64; 3]> {
     let mut cluster = json!({"metadata": {"annotations": {RECONCILE_AT: commit}}, "spec": {
         "gitRepo": repository.url(), "configurationSubdir": SUBDIRECTORY,
         "controlPlane": {"machines": control_plane}, "dataPlane": {"machines": workers},
-        "rollout": {"reboot": "IfNeeded", "harmlessChanges": {}, "waitForWorkloads": "10m"},
+        "rollout": {"reboot": "IfNeeded", "harmlessChanges": {}},
     }});
     if lab.kubeadm.is_some() {
         let address = lab.stack.sandbox().network().virtual_ip();

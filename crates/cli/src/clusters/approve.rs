@@ -17,7 +17,7 @@ pub(crate) struct Arguments {
     /// Name of the cluster.
     #[arg(value_name = "CLUSTER", value_parser = cluster_name)]
     cluster: String,
-    /// Change critical settings without a backup of etcd.
+    /// Go on without the backup of etcd that precedes an upgrade, a removal or a critical setting.
     #[arg(long)]
     skip_backup: bool,
     /// Skip the confirmation prompt.
@@ -33,7 +33,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         &arguments.cluster,
     );
     let cluster = management.cluster(name).await?;
-    let pending = Pending::of(&cluster)?;
+    let pending = Pending::of(&cluster, arguments.skip_backup)?;
     let confirmation = pending.confirmation(
         &format!("{name} at {}", management.url),
         arguments.skip_backup,
@@ -52,7 +52,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let change = match pending {
         Pending::Removals(_) => "removal",
         Pending::Taints(_) => "change",
-        Pending::Settings(_) => "rollout",
+        Pending::Settings(_) | Pending::NoBackup(_) => "rollout",
     };
     Ok(Screen::new().say(&format!(
         "Approved. Follow the {change} with `nico status {name} --watch`."

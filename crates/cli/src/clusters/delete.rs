@@ -72,7 +72,7 @@ async fn cluster(arguments: &Arguments, name: &str) -> anyhow::Result<()> {
                 machines.join(", ")
             ));
         }
-        if cluster.spec.backup.is_some() && !arguments.skip_backup {
+        if !arguments.skip_backup {
             consequences
                 .push("etcd is backed up first, and the cluster's backups are kept.".to_owned());
         }

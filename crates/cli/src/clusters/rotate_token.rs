@@ -113,7 +113,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
 /// that get the token only from the rollout.
 ///
 /// The Secret must have the token, or the operator would repair the hosts' files.
-async fn deliver(fleet: &Fleet, servers: Vec<String>, token: &str) -> Vec<String> {
+pub(crate) async fn deliver(fleet: &Fleet, servers: Vec<String>, token: &str) -> Vec<String> {
     let results = join_all(servers.into_iter().map(async |name| {
         let is_delivered = match fleet.session(&name).await {
             Ok(session) => matches!(replace_join_token(&session, token).await, Ok(true)),

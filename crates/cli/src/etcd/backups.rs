@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use kube::ResourceExt;
 use kube::api::ListParams;
 use nico_api::EtcdBackup;
-use nico_api::etcd_backup::Trigger;
+use nico_api::etcd_backup::{LastBackup, Trigger};
 use nico_clusters::report::backups;
 use nico_terminal::text::{printable, size};
 use serde_json::json;
@@ -58,15 +58,12 @@ pub(super) async fn create(arguments: Create) -> anyhow::Result<()> {
         "cannot back up {name}: {}",
         printable(&status.message.unwrap_or_default())
     );
-    let (bytes, location) = (
-        status.size.unwrap_or(0),
-        status.location.unwrap_or_default(),
+    let stored = LastBackup::from(&backup);
+    let (bytes, places) = (
+        size(stored.size.unsigned_abs()),
+        printable(&stored.places()),
     );
-    Ok(Screen::new().say(&format!(
-        "Stored and verified {} in {}",
-        size(bytes.unsigned_abs()),
-        printable(&location)
-    ))?)
+    Ok(Screen::new().say(&format!("Stored and verified {bytes} {places}"))?)
 }
 
 pub(super) async fn list(arguments: List) -> anyhow::Result<()> {

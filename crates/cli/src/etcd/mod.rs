@@ -5,6 +5,7 @@ mod defrag;
 mod key;
 mod lost_members;
 mod restore;
+mod ssh_key;
 mod verify;
 
 use std::fmt::Debug;

@@ -1,5 +1,7 @@
 //! `nico etcd restore` and `nico etcd recover`. The operator does the work; these commands show and approve its plan.
 
+use std::path::PathBuf;
+
 use anyhow::{Context, ensure};
 use clap::Args;
 use kube::ResourceExt;
@@ -33,6 +35,10 @@ pub(super) struct Restore {
     /// Do not back up the current data first.
     #[arg(long)]
     skip_backup: bool,
+    /// Open the backup with this private SSH key, if the server lacks its age key. The key must have been root on the
+    /// control plane. It is not sent anywhere.
+    #[arg(long, value_name = "FILE")]
+    ssh_key: Option<PathBuf>,
 }
 
 /// Recover a cluster whose etcd has lost its quorum.
@@ -72,6 +78,7 @@ pub(super) async fn restore(
         common,
         backup,
         skip_backup,
+        ssh_key,
     }: Restore,
 ) -> anyhow::Result<()> {
     let (management, name) = (common.connection.open_for_changes().await?, &common.cluster);
@@ -86,6 +93,9 @@ pub(super) async fn restore(
                 .name_any()
         }
     };
+    if let Some(file) = ssh_key {
+        super::ssh_key::unseal(&management, &backup, &file).await?;
+    }
     run(&management, &common, Some(backup), skip_backup).await
 }
 

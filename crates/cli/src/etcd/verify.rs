@@ -6,9 +6,11 @@ use std::path::PathBuf;
 
 use anyhow::{Context, ensure};
 use clap::Args;
+use nico_backups::SshKey;
 use nico_sops::Identity;
 use nico_terminal::text::printable;
 
+use super::ssh_key;
 use crate::output::Screen;
 
 /// Check the file of an etcd backup.
@@ -19,8 +21,11 @@ pub(super) struct Arguments {
     /// The backup, a `.tar.age` file.
     file: PathBuf,
     /// File with the age key of the backup. Can be repeated.
-    #[arg(long, required = true, value_name = "FILE")]
+    #[arg(long, required_unless_present = "ssh_key", value_name = "FILE")]
     age_key_file: Vec<PathBuf>,
+    /// A private SSH key that was root on the control plane, instead of an age key.
+    #[arg(long, value_name = "FILE")]
+    ssh_key: Option<PathBuf>,
 }
 
 pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
@@ -30,9 +35,16 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         let text = std::fs::read(file).context("cannot read the file in --age-key-file")?;
         keys.extend(Identity::all(&String::from_utf8_lossy(&text)));
     }
+    let ssh_key = arguments
+        .ssh_key
+        .as_deref()
+        .map(ssh_key::read)
+        .transpose()?;
+    let keys = keys.iter().map(Identity::as_age);
+    let keys = Vec::from_iter(keys.chain(ssh_key.iter().map(SshKey::as_age)));
     ensure!(
         !keys.is_empty(),
-        "the key file has no complete AGE-SECRET-KEY-… line, or is protected by a passphrase"
+        "the key file has no complete AGE-SECRET-KEY-… line, or is protected by a passphrase; pass an SSH key with --ssh-key"
     );
     let path = arguments.file.display();
     let backup = File::open(&arguments.file)

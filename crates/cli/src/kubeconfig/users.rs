@@ -90,9 +90,14 @@ impl Arguments {
         (config.connect_timeout, config.read_timeout) = (Some(TIMEOUT), Some(TIMEOUT));
         let place = format!("cluster {} at {}", cluster.name_any(), config.cluster_url);
         let users = Users::new(connection::client(config)?);
+        let record = async || users.record(&management.api(), &cluster.name_any()).await;
         if let Some(name) = &self.revoke {
-            let revoked = users.revoke(name).await;
+            // A name that is gone already may still be in the record.
+            let (revoked, recorded) = (users.revoke(name).await, record().await);
             let user = revoked.with_context(|| format!("cannot revoke a kubeconfig of {place}"))?;
+            recorded.with_context(|| {
+                format!("{name} is revoked, but a restore of etcd would revive it; run this command again")
+            })?;
             let note = format!("revoked the kubeconfig of {name}");
             management.record(cluster, "UserRevoked", note).await;
             let caveat = match user.role.as_str() {
@@ -122,6 +127,11 @@ impl Arguments {
             // Nobody has the token, and its name would block the next attempt.
             users.revoke(name).await.ok();
             return Err(error);
+        }
+        if let Err(error) = record().await {
+            Screen::remark(&format!(
+                "A restore of etcd will revoke it, because it cannot be recorded: {error}"
+            ));
         }
         let (role, expires) = (&user.role, user.expires.unwrap_or_default());
         let note =

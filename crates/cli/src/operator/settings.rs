@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use nico_backups::Directory;
 use nico_runtime::backoff::Backoff;
 
 use crate::duration::duration;
@@ -27,7 +28,7 @@ pub(crate) struct Arguments {
     #[arg(long, env = "NIO_BASE_CONFIG_PATH", value_name = "DIR")]
     pub(crate) base_config_path: Option<PathBuf>,
     /// Directory for the etcd backups of clusters without `spec.backup.s3`. Defaults to `etcd-backups` in the data
-    /// directory of `nico server`. `nico operator` has no default.
+    /// directory of `nico server`. Without it, `nico operator` keeps them only on the nodes.
     #[arg(long, env = "NICO_BACKUP_DIRECTORY", value_name = "DIR")]
     pub(crate) backup_directory: Option<PathBuf>,
     /// Interval between probes of a machine.
@@ -113,10 +114,7 @@ impl Arguments {
                 ..Default::default()
             },
             configurations: nico_machines::configuration::Settings {
-                base_path: self
-                    .base_config_path
-                    .clone()
-                    .unwrap_or_else(|| "/var/lib/nico".into()),
+                base_path: self.base_path(),
                 reconcile_interval: self.config_reconcile_interval,
                 apply_timeout: self.nixos_apply_timeout,
                 backoff: self.backoff(),
@@ -148,9 +146,17 @@ impl Arguments {
     /// What concerns backups and restores.
     pub(crate) fn backups(&self) -> nico_backups::Settings {
         nico_backups::Settings {
-            directory: self.backup_directory.clone(),
+            directory: match self.backup_directory.clone() {
+                Some(directory) => Directory::Durable(directory),
+                None => Directory::Cache(self.base_path().join("etcd-backups")),
+            },
             allow_cross_namespace_secrets: self.allow_cross_namespace_secrets,
         }
+    }
+
+    fn base_path(&self) -> PathBuf {
+        let configured = self.base_config_path.clone();
+        configured.unwrap_or_else(|| "/var/lib/nico".into())
     }
 
     fn backoff(&self) -> Backoff {

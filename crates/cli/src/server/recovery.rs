@@ -93,7 +93,10 @@ fn fetch_from_node(source: &str, etcd_backups: &Path) -> anyhow::Result<Vec<u8>>
     let sudo = if user == "root" { "" } else { "sudo -n " };
     let mut ssh = Command::new("ssh")
         .args(["-p", &port.to_string(), "-l", &user, "--", &host])
-        .arg(format!("{sudo}tar -C {} -cf - .", copies::DIRECTORY))
+        .arg(format!(
+            "{sudo}tar -C {} -cf - .",
+            nico_backups::COPIES_DIRECTORY
+        ))
         .stdout(Stdio::piped())
         .spawn()
         .context("cannot run ssh")?;

@@ -96,9 +96,21 @@ pub struct EtcdBackupStatus {
     /// Time at which the backup succeeded or failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<Time>,
-    /// The path or the URL of the file.
+    /// The path or the URL of the file. Absent if the operator has no storage of its own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub location: Option<String>,
+    /// The Machines that had a copy of the file when NICO last reached them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub copies: Vec<String>,
+    /// The SHA-256 of the file, by which NICO checks a copy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sha256: Option<String>,
+    /// The fingerprints of the SSH keys that open the backup.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ssh_keys: Vec<String>,
+    /// An age key that opens only this backup, encrypted to those SSH keys.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sealed_key: Option<String>,
     /// The size of the file in bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<i64>,
@@ -146,7 +158,7 @@ pub struct BackupPolicy {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Storage {
-    /// An S3 bucket for the backups. By default, they are in the operator's backup directory.
+    /// An S3 bucket for the backups. By default, they are in the operator's backup directory, and the newest on nodes too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub s3: Option<S3>,
     /// Secret with the age keys that encrypt the backups. The name of each key must end with `.agekey`.
@@ -188,6 +200,43 @@ pub struct LastBackup {
     pub time: Time,
     /// The size of its file in bytes.
     pub size: i64,
+    /// The path or the URL of its file. Absent if the operator has no storage of its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub location: Option<String>,
+    /// The Machines that have a copy of the file.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub copies: Vec<String>,
+    /// Whether an SSH key opens the backup.
+    #[serde(default)]
+    pub opens_with_ssh_key: bool,
+}
+
+impl LastBackup {
+    /// Whether the backup would be lost with the disk of NICO's host.
+    pub fn is_only_local(&self) -> bool {
+        self.copies.is_empty() && self.location.iter().any(|it| !it.starts_with("s3://"))
+    }
+
+    /// Says where the backup is, such as `on cp-01, cp-02, and in PATH`.
+    pub fn places(&self) -> String {
+        let file = self.location.iter().map(|it| format!("in {it}"));
+        let copies = (!self.copies.is_empty()).then(|| format!("on {}", self.copies.join(", ")));
+        Vec::from_iter(copies.into_iter().chain(file)).join(", and ")
+    }
+}
+
+impl From<&EtcdBackup> for LastBackup {
+    fn from(backup: &EtcdBackup) -> Self {
+        let status = backup.status.clone().unwrap_or_default();
+        Self {
+            name: backup.name_any(),
+            time: Time(backup.time()),
+            size: status.size.unwrap_or(0),
+            location: status.location,
+            copies: status.copies,
+            opens_with_ssh_key: !status.ssh_keys.is_empty(),
+        }
+    }
 }
 
 impl Default for BackupPolicy {
@@ -227,6 +276,11 @@ impl EtcdBackup {
     /// Returns the incarnation of the cluster that was backed up, if it is known.
     pub fn incarnation(&self) -> Option<&str> {
         self.status.as_ref()?.incarnation.as_deref()
+    }
+
+    /// Returns the name of the Secret in which `nico etcd restore --ssh-key` puts the key of this backup.
+    pub fn key_secret(&self) -> String {
+        format!("{}-key", self.name_any())
     }
 
     /// Whether the backup has succeeded or failed.

@@ -88,7 +88,7 @@ pub const TEST_POD: &str = "nico.homystack.com/test-pod";
 /// Annotation on a Node of a workload cluster: the labels, annotations and taints that NICO has set, as JSON.
 pub const MANAGED_SETTINGS: &str = "nico.homystack.com/managed-settings";
 
-/// Taint with which a Node registers if its cluster has `startupTaint`. NICO replaces it with the declared taints.
+/// Taint with which a new Node registers. NICO replaces it with the declared taints.
 pub const UNINITIALIZED: &str = "nico.homystack.com/uninitialized";
 
 /// Taint that NICO gives the Node of a machine that is off.
@@ -167,7 +167,7 @@ pub const ADOPTION_CONFIRMED: &str = "nico.homystack.com/adoption-confirmed";
 /// configuration changes nothing on its host, and its first host files wait for the next activation.
 pub const ADOPTED: &str = "nico.homystack.com/adopted";
 
-/// Annotation with the value `true` that passes a cluster's `rebootAfterLockout` on to its NixosConfigurations, with their next change.
+/// Annotation that passes a cluster's `rebootAfterLockout` on to its NixosConfigurations, with their next change.
 pub const REBOOT_AFTER_LOCKOUT: &str = "nico.homystack.com/reboot-after-lockout";
 
 /// Annotation on a copy of a Secret that is delivered to a cluster's machines: the name of the
@@ -232,8 +232,12 @@ pub const APPROVED_REMOVALS: &str = "nico.homystack.com/approved-removals";
 /// Annotation on a KubernetesCluster, as JSON: the changes of critical settings that a user has approved. `nico approve` sets it.
 pub const APPROVED_SETTINGS: &str = "nico.homystack.com/approved-settings";
 
-/// Annotation with the value `true` on a KubernetesCluster: its deletion does not wait for a backup.
-/// On an EtcdRestore, it skips the backup of the data that is replaced.
+/// Annotation on a KubernetesCluster: its personal kubeconfigs that are not revoked, as `NAME=UID` of their ServiceAccounts.
+/// A restore of etcd revokes all others.
+pub const KUBECONFIGS: &str = "nico.homystack.com/kubeconfigs";
+
+/// Annotation with the value `true` on a KubernetesCluster: its deletion does not wait for a backup. With the start time
+/// of a rollout, that rollout does not. With `true` on an EtcdRestore, it skips the backup of the data that is replaced.
 pub const SKIP_BACKUP: &str = "nico.homystack.com/skip-backup";
 
 /// Label with the value [`PENDING`] on a Machine that has been enrolled but not yet accepted.

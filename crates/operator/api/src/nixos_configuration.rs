@@ -259,9 +259,9 @@ pub struct Activation {
     #[serde(default, skip_serializing_if = "is_default")]
     pub reboot: RebootPolicy,
     /// Whether the host reboots once if NICO cannot log in after a rollback, and its network still differs from before the
-    /// change. For the nodes of a cluster, set the cluster's field of this name.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub reboot_after_lockout: bool,
+    /// change. For the nodes of a cluster, set the cluster's field of this name. Defaults to true.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reboot_after_lockout: Option<bool>,
 }
 
 /// Default values are not serialized, so that a server-side apply of one field does not take
@@ -291,7 +291,7 @@ impl Default for Activation {
             boot_timeout: None,
             rollback: true,
             reboot: RebootPolicy::default(),
-            reboot_after_lockout: false,
+            reboot_after_lockout: None,
         }
     }
 }

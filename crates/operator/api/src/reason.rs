@@ -214,6 +214,7 @@ reasons! {
         CertificatesExpiring = "The certificates of a node are due, but their renewal is off, blocked or has failed.",
         BackupSucceeded = "The last backup of etcd has succeeded.",
         NoBackupYet = "The first backup of etcd has not been taken yet.",
+        NoEtcd = "NICO finds no etcd on the control plane, and cannot back up SQLite or an external datastore.",
         BackupFailed = "The last backup of etcd has failed. It is retried.",
         BackupOverdue = "No backup of etcd has succeeded for twice `backup.interval`.",
         RemovalNotApproved = "A change would remove a node with local volumes, or most machines of a role, and waits for `nico approve`.",

@@ -16,11 +16,11 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use jiff::Timestamp;
 use nico_distribution::TokenId;
-use nico_sops::Identity;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use crate::keys::Keys;
+use crate::ssh_keys::Authorized;
 use snapshot::Responses;
 use token::BootstrapKey;
 
@@ -66,6 +66,12 @@ pub struct Manifest {
     /// The join token. Only a backup that was verified has it.
     #[serde(skip)]
     pub(crate) token: Option<TokenId>,
+    /// The fingerprints of the SSH keys that open the backup. Only one that was just written has them.
+    #[serde(skip)]
+    pub(crate) ssh_keys: Vec<String>,
+    /// The backup's own key, sealed for those.
+    #[serde(skip)]
+    pub(crate) sealed_key: Option<String>,
 }
 
 /// Derives an incarnation from something that identifies a cluster.
@@ -86,13 +92,19 @@ pub(crate) fn write(
 ) -> io::Result<Manifest> {
     let mut host = BufReader::new(host);
     manifest.format = FORMAT;
-    let files = read_header(&mut host, &mut manifest)?;
+    let (files, mut authorized) = read_header(&mut host, &mut manifest)?;
+    if keys.are_post_quantum() {
+        authorized = Authorized::default();
+    }
+    let (mut keys, (own_key, sealed)) = (keys.clone(), authorized.seal_new_key()?.unzip());
+    keys.identities.extend(own_key);
+    (manifest.ssh_keys, manifest.sealed_key) = (authorized.fingerprints(), sealed);
     let ca = files.iter().find(|(path, _)| CA_FILES.contains(&&**path));
     manifest.incarnation = ca.map(|(_, data)| incarnation(data));
     let snapshot = Responses::start(host)?;
     manifest.snapshot_bytes = snapshot.size();
 
-    let mut archive = tar::Builder::new(keys.encrypt(output)?);
+    let mut archive = tar::Builder::new(keys.encrypt(output, &authorized)?);
     let mut append = |path: &str, size: u64, data: &mut dyn Read| {
         let mut header = tar::Header::new_gnu();
         header.set_size(size);
@@ -115,12 +127,15 @@ pub(crate) fn write(
     Ok(manifest)
 }
 
-/// Reads the lines before the snapshot, and returns the files. Other lines, such as a greeting, are ignored.
+/// The path and the content of an entry.
+type File = (String, Vec<u8>);
+
+/// Reads the lines before the snapshot, and returns the files and the SSH keys. Other lines, such as a greeting, are ignored.
 fn read_header(
     host: &mut impl BufRead,
     manifest: &mut Manifest,
-) -> io::Result<Vec<(String, Vec<u8>)>> {
-    let mut files = vec![];
+) -> io::Result<(Vec<File>, Authorized)> {
+    let (mut files, mut authorized) = (vec![], Authorized::default());
     for line in host.take(MAX_HEADER_BYTES).split(b'\n') {
         let line = String::from_utf8_lossy(&line?).into_owned();
         let known = |value: &str| (!matches!(value, "" | "none")).then(|| value.to_owned());
@@ -135,7 +150,8 @@ fn read_header(
                     .map_err(|_| invalid("the host sent a damaged file"))?;
                 files.push((format!("files/{path}"), data));
             }
-            Some(("backup-snapshot", _)) => return Ok(files),
+            Some(("backup-ssh-key", line)) => authorized.add(line),
+            Some(("backup-snapshot", _)) => return Ok((files, authorized)),
             _ => {}
         }
     }
@@ -144,12 +160,18 @@ fn read_header(
 
 /// Returns the tar archive of a backup. Reading it fails at the first damaged or missing byte.
 pub(crate) fn decrypt<R: Read>(backup: R, keys: &Keys) -> io::Result<impl Read + use<R>> {
-    let identities = keys.identities.iter().map(Identity::as_age);
-    let opened = age::Decryptor::new(backup).and_then(|it| it.decrypt(identities));
+    decrypt_with(backup, &keys.as_age(), &keys.source)
+}
+
+fn decrypt_with<R: Read>(
+    backup: R,
+    keys: &[&dyn age::Identity],
+    source: &str,
+) -> io::Result<impl Read + use<R>> {
+    let opened = age::Decryptor::new(backup).and_then(|it| it.decrypt(keys.iter().copied()));
     opened.map_err(|error| match error {
         age::DecryptError::NoMatchingKeys => invalid(format!(
-            "it is encrypted with a key that is not in {}",
-            keys.source
+            "it is encrypted with a key that is not in {source}"
         )),
         age::DecryptError::Io(error) => explain(error),
         other => invalid(format!("it is truncated or damaged: {other}")),
@@ -158,7 +180,11 @@ pub(crate) fn decrypt<R: Read>(backup: R, keys: &Keys) -> io::Result<impl Read +
 
 /// Reads a whole backup, and checks its encryption, the hash of its snapshot, and that its token opens the snapshot.
 pub(crate) fn verify(backup: impl Read, keys: &Keys) -> io::Result<Manifest> {
-    let mut archive = tar::Archive::new(decrypt(backup, keys)?);
+    verify_archive(decrypt(backup, keys)?)
+}
+
+fn verify_archive(archive: impl Read) -> io::Result<Manifest> {
+    let mut archive = tar::Archive::new(archive);
     let manifest = read_entries(&mut archive).map_err(explain)?;
     // Only the last chunk shows that nothing was cut off.
     io::copy(&mut archive.into_inner(), &mut io::sink()).map_err(explain)?;
@@ -169,12 +195,8 @@ pub(crate) fn verify(backup: impl Read, keys: &Keys) -> io::Result<Manifest> {
 ///
 /// # Errors
 /// If no key decrypts the backup, or it is truncated or damaged.
-pub fn verify_file(backup: impl Read, identities: &[Identity]) -> io::Result<Manifest> {
-    let keys = Keys {
-        source: "the key file".to_owned(),
-        identities: identities.to_vec(),
-    };
-    verify(backup, &keys)
+pub fn verify_file(backup: impl Read, keys: &[&dyn age::Identity]) -> io::Result<Manifest> {
+    verify_archive(decrypt_with(backup, keys, "the key file")?)
 }
 
 fn read_entries(archive: &mut tar::Archive<impl Read>) -> io::Result<Manifest> {

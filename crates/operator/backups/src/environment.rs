@@ -21,11 +21,20 @@ use tokio::sync::OwnedMutexGuard;
 use crate::error::Error;
 use crate::hosts::Hosts;
 
+/// The directory for the backups of clusters without S3.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Directory {
+    /// The directory outlasts the operator (`NICO_BACKUP_DIRECTORY`).
+    Durable(PathBuf),
+    /// The directory may be emptied at any restart, so only the copies on nodes count.
+    Cache(PathBuf),
+}
+
 /// Settings of the controllers.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// Directory for the backups of clusters without S3 (`NICO_BACKUP_DIRECTORY`).
-    pub directory: Option<PathBuf>,
+    /// The directory for the backups of clusters without S3.
+    pub directory: Directory,
     /// Whether Machines may refer to Secrets of other namespaces (`NIO_ALLOW_CROSS_NAMESPACE_SECRETS`).
     pub allow_cross_namespace_secrets: bool,
 }
@@ -57,7 +66,7 @@ impl<K> Kind for K where
 pub(crate) struct Environment {
     pub(crate) context: Context,
     pub(crate) hosts: Hosts,
-    pub(crate) directory: Option<PathBuf>,
+    pub(crate) directory: Directory,
     locks: Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>,
 }
 
@@ -66,7 +75,7 @@ impl Environment {
         let (client, namespace) = (context.client.clone(), &context.namespace);
         let access = Access::new(client, namespace, settings.allow_cross_namespace_secrets);
         Self {
-            hosts: Hosts::new(access.for_changes(&context.fence)),
+            hosts: Hosts::new(access, &context.fence),
             directory: settings.directory,
             locks: Mutex::default(),
             context,

@@ -8,7 +8,8 @@ use nico_distribution::Survey;
 use nico_distribution::script::restore as script;
 use nico_process::{Redactor, tail};
 use nico_runtime::causes::chain;
-use nico_ssh::{Access, Deadlines};
+use nico_runtime::leader::Fence;
+use nico_ssh::{Access, Deadlines, Session};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::error::Error;
@@ -28,11 +29,32 @@ const DEADLINES: Deadlines = Deadlines {
 const SILENCE: Duration = Duration::from_secs(30);
 
 /// SSH access to machines.
-pub(crate) struct Hosts(Access);
+pub(crate) struct Hosts {
+    reading: Access,
+    changing: Access,
+}
 
 impl Hosts {
-    pub(crate) fn new(access: Access) -> Self {
-        Self(access)
+    pub(crate) fn new(access: Access, fence: &Fence) -> Self {
+        Self {
+            changing: access.for_changes(fence),
+            reading: access,
+        }
+    }
+
+    /// Opens a session. One that `changes` the host takes it over from any other server.
+    pub(crate) async fn connect(
+        &self,
+        machine: &Machine,
+        changes: bool,
+    ) -> Result<Session, String> {
+        let access = if changes {
+            &self.changing
+        } else {
+            &self.reading
+        };
+        let connected = access.connect(machine, &DEADLINES).await;
+        connected.map_err(|error| chain(&error))
     }
 
     /// Returns the state of a host; `None` if it does not respond.
@@ -100,8 +122,8 @@ impl Hosts {
         output: impl AsyncWrite + Send + Unpin,
     ) -> Result<(), Error> {
         let describe = |cause: &str| format!("cannot {task} {}: {cause}", machine.name_any());
-        let connected = self.0.connect(machine, &DEADLINES).await;
-        let session = connected.map_err(|error| Error::Interrupted(describe(&chain(&error))))?;
+        let connected = self.connect(machine, true).await;
+        let session = connected.map_err(|cause| Error::Interrupted(describe(&cause)))?;
         let ended = tokio::select! {
             ended = session.stream_as_root(command, input, output, TIMEOUT) => ended.map_err(|error| chain(&error)),
             () = session.silence(SILENCE) => Err("the host no longer responds".to_owned()),

@@ -5,12 +5,13 @@ use std::io::{self, Write};
 
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::{ObjectMeta, PostParams};
-use kube::{Api, Client};
+use kube::{Api, Client, ResourceExt};
 use nico_api::etcd_backup::Storage;
 use nico_sops::{Identity, KeyKind, Recipient};
 
 use crate::environment::{secret, text_of};
 use crate::error::Error;
+use crate::ssh_keys::Authorized;
 
 /// The Secret for the clusters without `backup.keyRef`. It has no owner, because backups outlive their cluster.
 const DEFAULT_SECRET: &str = "nico-backup-key";
@@ -24,15 +25,31 @@ pub(crate) struct Keys {
 }
 
 impl Keys {
-    /// Returns a writer that encrypts to all keys.
-    pub(crate) fn encrypt<W: Write>(&self, output: W) -> io::Result<age::stream::StreamWriter<W>> {
+    /// Returns a writer that encrypts to all keys, and to the SSH keys.
+    pub(crate) fn encrypt<W: Write>(
+        &self,
+        output: W,
+        ssh: &Authorized,
+    ) -> io::Result<age::stream::StreamWriter<W>> {
         let recipients = self
             .identities
             .iter()
             .filter_map(|it| Recipient::parse(it.recipient()));
         let recipients = Vec::from_iter(recipients);
-        let encryptor = age::Encryptor::with_recipients(recipients.iter().map(|it| it as _));
+        let recipients = recipients.iter().map(|it| it as _).chain(ssh.recipients());
+        let encryptor = age::Encryptor::with_recipients(recipients);
         encryptor.map_err(io::Error::other)?.wrap_output(output)
+    }
+
+    /// Whether the user has chosen post-quantum keys, which an SSH key beside them would defeat.
+    pub(crate) fn are_post_quantum(&self) -> bool {
+        self.identities
+            .iter()
+            .all(|it| it.kind() == KeyKind::PostQuantum)
+    }
+
+    pub(crate) fn as_age(&self) -> Vec<&dyn age::Identity> {
+        self.identities.iter().map(Identity::as_age).collect()
     }
 
     pub(crate) async fn read(
@@ -44,11 +61,15 @@ impl Keys {
             .key_ref
             .as_ref()
             .map_or(DEFAULT_SECRET, |it| &it.name);
-        let secret = secret(client, namespace, name).await?;
+        Self::of(&secret(client, namespace, name).await?)
+    }
+
+    pub(crate) fn of(secret: &Secret) -> Result<Self, Error> {
+        let name = secret.name_any();
         let names = secret.data.iter().flat_map(BTreeMap::keys);
         let texts = names
             .filter(|it| it.ends_with(".agekey"))
-            .filter_map(|it| text_of(&secret, it));
+            .filter_map(|it| text_of(secret, it));
         let identities = Vec::from_iter(texts.flat_map(|it| Vec::from_iter(Identity::all(&it))));
         if identities.is_empty() {
             return Err(Error::Failed(format!(

@@ -4,13 +4,14 @@ use std::io::{self, Write};
 
 use kube::{Client, ResourceExt};
 use nico_api::KubernetesCluster;
-use nico_api::etcd_backup::{S3, Storage};
+use nico_api::etcd_backup::S3;
 use nico_runtime::clock;
 use nico_sops::Identity;
 use serde_json::json;
 
 use crate::archive::incarnation;
 use crate::keys::Keys;
+use crate::ssh_keys::Authorized;
 use crate::storage::Repository;
 
 const DAYS_TO_KEEP: usize = 7;
@@ -24,7 +25,7 @@ impl BackupKeys {
     /// Reads the keys, and creates the default one if it is missing.
     pub async fn of(client: &Client, cluster: &KubernetesCluster) -> io::Result<Self> {
         let namespace = cluster.namespace().unwrap_or_default();
-        let keys = Keys::read_or_create(client, &namespace, &storage_of(cluster)).await;
+        let keys = Keys::read_or_create(client, &namespace, &cluster.spec.backup().storage).await;
         keys.map(Self).map_err(io::Error::other)
     }
 
@@ -35,14 +36,10 @@ impl BackupKeys {
 
     /// Returns an age file.
     pub fn encrypt(&self, content: &[u8]) -> io::Result<Vec<u8>> {
-        let mut file = self.0.encrypt(vec![])?;
+        let mut file = self.0.encrypt(vec![], &Authorized::default())?;
         file.write_all(content)?;
         file.finish()
     }
-}
-
-fn storage_of(cluster: &KubernetesCluster) -> Storage {
-    cluster.spec.backup.clone().unwrap_or_default().storage
 }
 
 /// Replaces today's backup of the server in the cluster's bucket. `ca` identifies the server, so that a new one never
@@ -57,8 +54,8 @@ pub async fn store_server_backup(
     backup: &[u8],
 ) -> io::Result<()> {
     let (namespace, name) = (cluster.namespace().unwrap_or_default(), cluster.name_any());
-    let s3 =
-        (storage_of(cluster).s3).ok_or_else(|| io::Error::other("its spec has no backup.s3"))?;
+    let s3 = (cluster.spec.backup().storage.s3)
+        .ok_or_else(|| io::Error::other("its spec has no backup.s3"))?;
     let file = BackupKeys::of(client, cluster).await?.encrypt(backup)?;
     let series = format!("{SERIES}{}-", incarnation(ca.as_bytes()));
     let end = format!("{}.jsonl.age", clock::now().strftime("%F"));

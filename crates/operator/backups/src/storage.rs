@@ -3,6 +3,7 @@
 //! `NAMESPACE/CLUSTER/NAME.tar.age` is a backup. `NAME.json` beside it is its record, which has no secrets and is
 //! written last. The storage is the truth: an EtcdBackup that is deleted comes back from its record.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, Read, Write};
 use std::os::unix::fs::DirBuilderExt;
@@ -20,15 +21,16 @@ use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::{ClientOptions, ObjectStore, ObjectStoreExt, RetryConfig};
 use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 use tokio::io::AsyncWriteExt;
 use tokio::task::spawn_blocking;
 use tokio_util::io::{StreamReader, SyncIoBridge};
 
-use crate::environment::{Environment, secret, text_of};
+use crate::environment::{Directory, Environment, secret, text_of};
 use crate::error::Error;
 
-const BACKUP: &str = ".tar.age";
-const RECORD: &str = ".json";
+pub(crate) const BACKUP: &str = ".tar.age";
+pub(crate) const RECORD: &str = ".json";
 
 const MAX_RECORD_BYTES: u64 = 1 << 16;
 
@@ -52,6 +54,7 @@ pub(crate) struct Repository {
     /// The path or the URL of the store, for users.
     root: String,
     directory: Option<PathBuf>,
+    is_durable: bool,
 }
 
 impl Repository {
@@ -62,13 +65,16 @@ impl Repository {
         storage: &Storage,
     ) -> Result<Self, Error> {
         match (&storage.s3, &environment.directory) {
-            (Some(s3), _) => Self::open_bucket(&environment.context.client, namespace, cluster, s3).await,
-            (None, Some(directory)) => Self::in_directory(directory, namespace, cluster),
-            (None, None) => Err(Error::Failed(
-                "the operator has no directory for backups; set spec.backup.s3, NICO_BACKUP_DIRECTORY, or the chart's \
-                 volumes.backups.persistent"
-                    .to_owned(),
-            )),
+            (Some(s3), _) => {
+                Self::open_bucket(&environment.context.client, namespace, cluster, s3).await
+            }
+            (None, Directory::Durable(directory)) => {
+                Self::in_directory(directory, namespace, cluster)
+            }
+            (None, Directory::Cache(directory)) => Ok(Self {
+                is_durable: false,
+                ..Self::in_directory(directory, namespace, cluster)?
+            }),
         }
     }
 
@@ -107,6 +113,7 @@ impl Repository {
             store: Arc::new(store.with_fsync(true)),
             prefix,
             root,
+            is_durable: true,
         })
     }
 
@@ -143,6 +150,7 @@ impl Repository {
             prefix: Path::from_iter(directories.chain([namespace, cluster])),
             root,
             directory: None,
+            is_durable: true,
         })
     }
 
@@ -157,6 +165,37 @@ impl Repository {
     /// The path or the URL of a backup.
     pub(crate) fn location(&self, name: &str) -> String {
         format!("{}/{}", self.root, self.path(name, BACKUP))
+    }
+
+    /// Whether the files outlast the operator.
+    pub(crate) fn is_durable(&self) -> bool {
+        self.is_durable
+    }
+
+    /// The value of a backup's `status.location`.
+    pub(crate) fn durable_location(&self, name: &str) -> Option<String> {
+        self.is_durable.then(|| self.location(name))
+    }
+
+    /// The cluster's directory; `None` for a bucket.
+    pub(crate) fn directory(&self) -> Option<&std::path::Path> {
+        self.directory.as_deref()
+    }
+
+    /// Returns the SHA-256 of a backup, in hexadecimal.
+    pub(crate) async fn sha256(&self, name: &str) -> Result<String, Error> {
+        self.read(name, |file| {
+            let (mut hash, mut buffer) = (Sha256::new(), vec![0; PIPE_BYTES]);
+            while let count @ 1.. = file.read(&mut buffer)? {
+                hash.update(&buffer[..count]);
+            }
+            Ok(hash
+                .finalize()
+                .iter()
+                .map(|it| format!("{it:02x}"))
+                .collect())
+        })
+        .await
     }
 
     /// Stores what `produce` writes on a thread of its own. The file appears only if both succeed. Returns the result
@@ -295,15 +334,9 @@ impl Repository {
     }
 
     /// Returns the names of the backups that have both of their files.
-    pub(crate) async fn names(&self) -> Result<Vec<String>, Error> {
+    pub(crate) async fn names(&self) -> Result<BTreeSet<String>, Error> {
         let paths = self.paths().await?;
-        let names = paths
-            .iter()
-            .filter_map(|it| it.filename()?.strip_suffix(RECORD));
-        Ok(names
-            .filter(|it| paths.contains(&self.path(it, BACKUP)))
-            .map(str::to_owned)
-            .collect())
+        Ok(complete(paths.iter().filter_map(Path::filename)))
     }
 
     pub(crate) async fn delete(&self, name: &str) -> Result<(), Error> {
@@ -317,6 +350,14 @@ impl Repository {
         }
         Ok(())
     }
+}
+
+/// Returns the names of the backups that have both of their files among these.
+pub(crate) fn complete<'a>(files: impl Iterator<Item = &'a str>) -> BTreeSet<String> {
+    let files = BTreeSet::from_iter(files);
+    let names = files.iter().filter_map(|it| it.strip_suffix(RECORD));
+    let has_backup = |name: &&str| files.contains(&*format!("{name}{BACKUP}"));
+    names.filter(has_backup).map(str::to_owned).collect()
 }
 
 /// Like [`Error::cannot`], with only the innermost cause. The others repeat the URL and count the retries.

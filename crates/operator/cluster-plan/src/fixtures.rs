@@ -8,8 +8,11 @@ use std::sync::Arc;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, Time};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
+use nico_api::EtcdBackup;
 use nico_api::condition::{self, ConditionStatus};
+use nico_api::etcd_backup::Trigger;
 use nico_api::kubernetes_cluster::Plane;
+use nico_api::machine_operation::OperationPhase;
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::conditions::READY;
 use nico_api::{
@@ -284,6 +287,14 @@ impl World {
         copies.insert(copy.to_owned(), SecretCopy { of, uid, created });
     }
 
+    /// Adds a good backup, which is recent enough for any change.
+    pub fn back_up(&mut self) {
+        let mut backup = EtcdBackup::request(&self.observed.cluster, Trigger::Manual, at(1001));
+        backup.metadata.creation_timestamp = Some(Time(at(1001)));
+        backup.status.get_or_insert_default().phase = Some(OperationPhase::Succeeded);
+        self.observed.backups.push(backup);
+    }
+
     /// Plans the next actions.
     pub fn plan(&self) -> Plan {
         plan::plan(&self.observed, &Intervals::default(), at(1000))
@@ -337,6 +348,7 @@ impl World {
                 | Action::RecordFailure { configuration, .. } => self.store(configuration),
                 Action::DeleteNode { node, .. } => self.delete_node(node),
                 Action::DeleteConfiguration { machine, .. } => self.start_removal(machine.as_str()),
+                Action::RequestBackup(_) => self.back_up(),
                 other => panic!("not expected here: {other:?}"),
             }
         }

@@ -412,7 +412,7 @@ impl Observer {
             // A preview plans with another spec.
             reads_volumes: self.hosts.is_none() || queries::needs_volumes(observed),
             skip: &strategy.drain.skip,
-            disturbed: (strategy.wait_for_workloads)
+            disturbed: (strategy.workload_timeout())
                 .map(|_| status.map_or(&[][..], |it| &it.disturbed_workloads)),
             distribution: status.and_then(|it| Distribution::parse(it.distribution.as_deref()?)),
             was_state_unknown: observed.was_uncertain(),

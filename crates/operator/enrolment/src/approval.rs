@@ -3,7 +3,8 @@
 use kube::{Api, ResourceExt};
 use nico_api::KubernetesCluster;
 use nico_api::kubernetes_cluster::PendingRemoval;
-use nico_api::labels::APPROVED_SETTINGS;
+use nico_api::labels::{APPROVED_SETTINGS, SKIP_BACKUP};
+use nico_api::reason::BlockerReason;
 use nico_api::settings::{Approval, SettingChange};
 use nico_terminal::text::printable;
 use serde_json::json;
@@ -19,6 +20,8 @@ pub enum Pending<'a> {
     Taints(&'a [String]),
     /// Critical settings change.
     Settings(&'a [SettingChange]),
+    /// An upgrade or a removal goes on without its backup. Holds the message of the blocker.
+    NoBackup(&'a str),
 }
 
 /// What a user has to read before an approval.
@@ -34,16 +37,23 @@ pub struct Confirmation {
 }
 
 impl<'a> Pending<'a> {
-    /// Returns the change that is approved first.
+    /// Returns the change that is approved first. One that waits for a backup counts only with `skip_backup`.
     ///
     /// # Errors
     /// If nothing waits.
-    pub fn of(cluster: &'a KubernetesCluster) -> Result<Self, Error> {
+    pub fn of(cluster: &'a KubernetesCluster, skip_backup: bool) -> Result<Self, Error> {
         match &cluster.status {
             Some(it) if !it.pending_removals.is_empty() => Ok(Self::Removals(&it.pending_removals)),
             Some(it) if !it.pending_taints.is_empty() => Ok(Self::Taints(&it.pending_taints)),
             Some(it) if let Some(settings) = &it.critical_settings => {
                 Ok(Self::Settings(&settings.changes))
+            }
+            Some(it)
+                if skip_backup
+                    && let Some(blocker) = (it.blockers.iter())
+                        .find(|it| it.reason == BlockerReason::BackupFirst.as_str()) =>
+            {
+                Ok(Self::NoBackup(&blocker.message))
             }
             _ => Err(Error::Refused(format!(
                 "no removal from cluster {} waits for approval, and no taint or setting does",
@@ -106,6 +116,14 @@ impl<'a> Pending<'a> {
                 }),
                 question: "Is the cluster prepared for this?".to_owned(),
             },
+            Self::NoBackup(message) => Confirmation {
+                heading: format!("The rollout of cluster {cluster} waits for a backup:"),
+                items: vec![item(message, &[], "")],
+                backup: Some(
+                    "Without it, the control plane's data cannot be restored if the change damages it.",
+                ),
+                question: "Go on without a backup?".to_owned(),
+            },
         }
     }
 
@@ -141,6 +159,18 @@ impl<'a> Pending<'a> {
                 (
                     "SettingApproved",
                     format!("approved that {}", approval.changes.join(", and ")),
+                )
+            }
+            Self::NoBackup(_) => {
+                let waiver = cluster.backup_waiver().ok_or_else(|| {
+                    Error::Refused(format!(
+                        "the rollout of cluster {name} has not begun; try again"
+                    ))
+                })?;
+                edits::annotate(api, name, SKIP_BACKUP, &waiver).await?;
+                (
+                    "BackupSkipped",
+                    "let the rollout go on without a backup".to_owned(),
                 )
             }
         })

@@ -10,7 +10,8 @@ use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding};
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams};
 use kube::{Api, Client, Resource, ResourceExt};
-use nico_api::labels::{USER_EXPIRES, USER_ROLE};
+use nico_api::KubernetesCluster;
+use nico_api::labels::{KUBECONFIGS, USER_EXPIRES, USER_ROLE};
 use nico_api::names::is_object_name;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -114,6 +115,37 @@ impl Users {
             .iter()
             .map(User::of)
             .collect())
+    }
+
+    /// Records on the cluster's object which kubeconfigs exist, so that a restore of etcd revives no other.
+    ///
+    /// # Errors
+    /// If a request fails.
+    pub async fn record(
+        &self,
+        clusters: &Api<KubernetesCluster>,
+        cluster: &str,
+    ) -> Result<(), Error> {
+        let mut written = None;
+        // Another command may revoke one between the list and the write.
+        loop {
+            let accounts = self
+                .accounts
+                .list(&ListParams::default().labels(USER_ROLE))
+                .await?;
+            let pairs = accounts
+                .iter()
+                .map(|it| format!("{}={}", it.name_any(), it.uid().unwrap_or_default()));
+            let text = Vec::from_iter(pairs).join(" ");
+            if written.as_ref() == Some(&text) {
+                return Ok(());
+            }
+            let patch = Patch::Merge(json!({"metadata": {"annotations": {KUBECONFIGS: text}}}));
+            clusters
+                .patch(cluster, &PatchParams::default(), &patch)
+                .await?;
+            written = Some(text);
+        }
     }
 
     /// Creates a user, and returns the only copy of its token. The API server may shorten the lifetime.

@@ -25,9 +25,9 @@ pub struct ServerStatus {
     /// Whether `nixos-anywhere` is in the server's `PATH` now. Only a NICO server reports this.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub has_installer: Option<bool>,
-    /// Whether the etcd backups of clusters without S3 are on the file system of the data directory.
+    /// Whether the server runs on a node, and another node has a copy of its backup.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub has_local_backups: bool,
+    pub has_copies: bool,
 }
 
 impl ServerStatus {

@@ -4,7 +4,7 @@
 //! - [`Server`]: the API server with RBAC, the CRDs and the web UI, stored in a [`DataDirectory`]
 //! - [`Backup`]: all objects and certificates in one file; `automatic_backups`: when the server writes one
 //! - [`restore`]: pauses the operator after a restore, and resumes it
-//! - `moving`: hands the server over to another host; `copies`: keeps backups on other nodes; `transfer`: copies their files
+//! - `moving`: hands the server over to another host; `copies`: keeps its backup on other nodes
 //! - [`AgeKeys`]: encryption of the data directory and of backups
 //! - [`access`]: named kubeconfigs and their revocation; `audit`: the log of who did what
 //! - `status`: the problems that the server reports, such as a full disk
@@ -29,7 +29,6 @@ mod sessions;
 mod start;
 mod status;
 #[doc(hidden)]
-pub mod transfer;
 mod web_ui;
 mod webhook;
 

@@ -8,8 +8,8 @@ use k8s_openapi::api::coordination::v1::Lease;
 use kube::api::{ListParams, Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
 use nico_api::labels::{
-    ADOPTED, CLUSTER, CLUSTER_CONTROLLER, JOIN_TARGET, PAUSED_AFTER_RESTORE, REPEAT_FULL_INSTALL,
-    RESTORED, SERVER_MOVE,
+    ADOPTED, CLUSTER, CLUSTER_CONTROLLER, JOIN_TARGET, KUBECONFIGS, PAUSED_AFTER_RESTORE,
+    REPEAT_FULL_INSTALL, RESTORED, SERVER_MOVE,
 };
 use nico_api::operator::LEASE;
 use nico_api::{KubernetesCluster, NixosConfiguration};
@@ -25,6 +25,7 @@ use crate::moving::{Stage, State};
 
 const LEASES: &str = "coordination.k8s.io/leases/";
 const CONFIGURATIONS: &str = "nio.homystack.com/nixosconfigurations/";
+const CLUSTERS: &str = "nico.homystack.com/kubernetesclusters/";
 const OPERATIONS: &str = "nio.homystack.com/machineoperations/";
 const ETCD_RESTORES: &str = "nico.homystack.com/etcdrestores/";
 
@@ -50,12 +51,17 @@ pub fn prepare(backup: &mut Backup) {
         annotations.remove(SERVER_MOVE);
     });
     for entry in &mut backup.entries {
-        if entry.key.starts_with(CONFIGURATIONS) {
-            change(entry, |configuration| {
+        // A kubeconfig of a cluster may have been revoked since the backup.
+        let stale = [
+            (CONFIGURATIONS, REPEAT_FULL_INSTALL),
+            (CLUSTERS, KUBECONFIGS),
+        ];
+        if let Some((_, key)) = stale.into_iter().find(|it| entry.key.starts_with(it.0)) {
+            change(entry, |object| {
                 if let Some(Value::Object(annotations)) =
-                    configuration.pointer_mut("/metadata/annotations")
+                    object.pointer_mut("/metadata/annotations")
                 {
-                    annotations.remove(REPEAT_FULL_INSTALL);
+                    annotations.remove(key);
                 }
             });
         }

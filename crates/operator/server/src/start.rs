@@ -1,8 +1,6 @@
 //! Starts and stops the API server, together with the CRDs, the web UI and the automatic backups.
 
 use std::net::SocketAddr;
-use std::os::unix::fs::MetadataExt;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -183,14 +181,6 @@ impl Server {
         self.access.monitor.warn(Source::Startup, warnings);
     }
 
-    /// Lets [`Self::status`] say whether the etcd backups in `directory` would be lost together with the server's disk.
-    pub fn set_etcd_backup_directory(&self, directory: &Path) {
-        let device = |path: &Path| Some(path.ancestors().find_map(|it| it.metadata().ok())?.dev());
-        let is_shared =
-            device(directory).is_none_or(|it| Some(it) == device(self.access.directory.path()));
-        self.access.monitor.set_has_local_backups(is_shared);
-    }
-
     /// From now on, also stores the server's backup in the S3 bucket of a cluster.
     pub fn back_up_to(&mut self, namespace: &str, cluster: &str) {
         let clusters = Api::namespaced(self.client(), namespace);
@@ -201,14 +191,10 @@ impl Server {
         ));
     }
 
-    /// From now on, keeps copies of the backups on other nodes whenever the server runs on one. `directory` has the etcd backups.
+    /// From now on, keeps copies of the server's backup on other nodes whenever it runs on one.
     #[doc(hidden)]
-    pub fn copy_backups_to_nodes(&mut self, access: nico_ssh::Access, directory: &Path) {
-        self.tasks.spawn(copies::keep(
-            self.data.clone(),
-            access,
-            directory.to_owned(),
-        ));
+    pub fn copy_backups_to_nodes(&mut self, access: nico_ssh::Access) {
+        self.tasks.spawn(copies::keep(self.data.clone(), access));
     }
 
     /// Waits until the server has been handed over, and returns the URL of its successor.

@@ -41,9 +41,8 @@ impl Monitor {
         self.status.subscribe()
     }
 
-    pub(crate) fn set_has_local_backups(&self, has_them: bool) {
-        self.status
-            .send_modify(|it| it.has_local_backups = has_them);
+    pub(crate) fn set_has_copies(&self, has_them: bool) {
+        self.status.send_modify(|it| it.has_copies = has_them);
     }
 
     /// Replaces the warnings from one source.

@@ -170,7 +170,7 @@ impl Cluster<'_> {
             "spec": {
                 "gitRepo": sandbox.repository().url(), "configurationSubdir": SUBDIRECTORY,
                 "controlPlane": {"machines": self.control_plane}, "dataPlane": {"machines": self.workers},
-                "rollout": {"minHealthyTime": "1s"}, "backup": {},
+                "rollout": {"minHealthyTime": "1s"},
             },
         });
         if matches!(self.kind, Kind::Kubeadm | Kind::SingleK0s) {

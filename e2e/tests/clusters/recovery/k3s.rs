@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::backups::back_up;
 use super::cluster::{Cluster, RESTORE};
-use super::fidelity;
+use super::{fidelity, lost_disk};
 
 /// The encryption of `nico init`, a flag that a shell would take for a redirection, and one that names cp-01 as `services.k3s.serverAddr` does.
 pub const FLAGS: &str = r#"{ role, node }:
@@ -52,7 +52,7 @@ pub async fn restore_a_backup_from_a_rotation(cluster: &mut Cluster<'_>) -> Resu
 pub async fn undo_a_rotation(cluster: &mut Cluster<'_>) -> Result<()> {
     let token = |cluster: &Cluster<'_>| cluster.on("cp-01", "cat /var/lib/nio/files/join-token");
     let old = token(cluster)?;
-    back_up(cluster, "old-token").await?;
+    lost_disk::prepare(cluster, "old-token").await?;
     let unit = "[Service]\nExecStartPost=-/usr/bin/systemd-run --unit=broken /bin/false";
     let directory = "/run/systemd/system/k3s.service.d";
     cluster.on(
@@ -79,12 +79,11 @@ pub async fn undo_a_rotation(cluster: &mut Cluster<'_>) -> Result<()> {
     cluster.settle("rotated despite a rollback").await?;
 
     ensure!(
-        cluster
-            .nico(&RESTORE)
+        lost_disk::restore(cluster)
             .await?
-            .contains("undoes its rotation")
+            .contains("becomes valid again")
     );
-    cluster.settle("restored with the old token").await?;
+    await_rotation(cluster).await?;
     cluster.expect("old-token", "old-token-later").await?;
     let secret = cluster
         .lab
@@ -93,14 +92,39 @@ pub async fn undo_a_rotation(cluster: &mut Cluster<'_>) -> Result<()> {
         .await?
         .data
         .unwrap_or_default();
-    ensure!(secret["token"].0 == old.as_bytes() && secret["previous-token"].0 == new.as_bytes());
     ensure!(
-        cluster
-            .nico(&["status", "home"])
-            .await?
-            .contains("rotate-token")
+        secret["previous-token"].0 == old.as_bytes()
+            && secret["token"].0 == token(cluster)?.as_bytes()
+    );
+    ensure!(
+        token(cluster)? != old
+            && !cluster
+                .nico(&["status", "home"])
+                .await?
+                .contains("rotate-token")
     );
     Ok(())
+}
+
+/// Waits until NICO has replaced the token that a restore has brought back, and has rolled the new one out.
+async fn await_rotation(cluster: &mut Cluster<'_>) -> Result<()> {
+    let secrets = cluster.lab.secrets();
+    let is_rotated = async |_: &_| {
+        let data = secrets
+            .get("home-join-token")
+            .await?
+            .data
+            .unwrap_or_default();
+        ensure!(
+            data.get("restored-token")
+                .is_some_and(|it| *it != data["token"])
+        );
+        Ok(())
+    };
+    cluster
+        .wait_for("the restored token is rotated", is_rotated)
+        .await?;
+    cluster.settle("the new token is rolled out").await
 }
 
 /// The new token is not yet in the Secret when a server restarts.
@@ -155,7 +179,10 @@ pub async fn undo_a_rotation_in_the_store(cluster: &mut Cluster<'_>) -> Result<(
                 cluster.on("cp-01", &format!("[ ! /run/current-system -ef {system} ]"))
             })
             .await?;
-        cluster.settle("the token has changed").await?;
+        match command == RESTORE {
+            true => await_rotation(cluster).await?,
+            false => cluster.settle("the token has changed").await?,
+        }
         cluster.on("cp-01", verify)?;
     }
     cluster.on("cp-01", "nix-collect-garbage --delete-old")?;

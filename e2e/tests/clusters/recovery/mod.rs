@@ -5,6 +5,7 @@ pub mod cluster;
 mod fidelity;
 pub mod k3s;
 mod kubeadm;
+mod lost_disk;
 pub mod steps;
 
 use anyhow::Result;
@@ -16,7 +17,14 @@ use cluster::{Cluster, Kind};
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "run it with ./scripts/test --long"]
 async fn kubeadm_recovers_from_a_lost_quorum() -> Result<()> {
-    Cluster::run(Kind::Kubeadm, &[], steps::recover).await
+    Cluster::run(Kind::Kubeadm, &[], async |cluster| {
+        steps::recover(cluster).await?;
+        lost_disk::prepare(cluster, "on-the-nodes").await?;
+        lost_disk::restore(cluster).await?;
+        cluster.settle("restored from the nodes").await?;
+        cluster.expect("on-the-nodes", "on-the-nodes-later").await
+    })
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -161,7 +169,7 @@ async fn k0s_is_restored_after_its_deletion() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn k3s_keeps_a_new_token_in_a_rollback_and_says_that_a_restore_undoes_it() -> Result<()> {
+async fn k3s_revives_no_credential_in_a_rollback_or_in_a_restore_from_its_node() -> Result<()> {
     Cluster::run(Kind::SingleK3s, &[], k3s::undo_a_rotation).await
 }
 

@@ -11,7 +11,6 @@ use serde_json::json;
 use super::home::{Home, VOLUME};
 
 const SEAWEEDFS: &str = include_str!("../../../../crates/operator/backups/tests/seaweedfs.sh");
-const ONLY_LOCAL: &str = "all backups are on the NICO server's disk";
 
 fn follow_the_guide(home: &Home, section: &str) -> Result<()> {
     let commands = Vec::from_iter(manual::marked(section).iter().flat_map(Code::typed));
@@ -45,7 +44,8 @@ async fn a_new_server_takes_over_with_only_git_and_ssh() -> Result<()> {
         return Ok(());
     }
     let (mut home, server) = Home::create("default", &[]).await?;
-    home.says("nico status", &[ONLY_LOCAL, "backed up"]).await?;
+    home.says("nico status", &["backed up", "ago to cp, w"])
+        .await?;
     let newest = "cut -c -80 $(ls $NICO_DATA/backups/change-* | tail -n 1)";
     home.says(
         newest,
@@ -72,6 +72,10 @@ async fn a_new_server_takes_over_with_only_git_and_ssh() -> Result<()> {
             .contains("truncated or damaged")
     );
 
+    home.on(
+        "w",
+        "cd /var/lib/nico/copies/default/home; cp *.tar.age forged.tar.age; cp *.json forged.json",
+    )?;
     let (_server, _) = home.laptop.serve().await?;
     follow_the_guide(&home, "lost server")?;
     home.settle().await?;
@@ -83,6 +87,17 @@ async fn a_new_server_takes_over_with_only_git_and_ssh() -> Result<()> {
     home.is_untouched()?;
     follow_the_guide(&home, "replace the lost key")?;
     home.run("nico sync")?;
+    home.settle().await?;
+
+    ensure!(
+        !home
+            .run("nico etcd backup home; nico etcd backups")?
+            .contains("forged")
+    );
+    let old = "basename old/etcd-backups/default/home/*.json .json";
+    home.run(&format!(
+        "nico etcd restore home $({old}) --ssh-key ~/.ssh/id_ed25519 --yes"
+    ))?;
     home.settle().await
 }
 
@@ -105,7 +120,7 @@ async fn a_server_is_restored_from_s3_and_resets_a_machine_that_it_no_longer_nee
     home.settle().await?;
     home.says("nico etcd backup home", &["Stored and verified"])
         .await?;
-    ensure!(!home.run("nico status")?.contains(ONLY_LOCAL));
+    home.says("nico status", &["ago to s3://backups"]).await?;
     follow_the_guide(&home, "keep the key")?;
     server.stop().await?;
     home.laptop.environment = vec![("NICO_BACKUP_TO", "home".to_owned())];

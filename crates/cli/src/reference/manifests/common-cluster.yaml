@@ -28,7 +28,6 @@ spec:
       windows:
         - {days: [Saturday, Sunday], start: "22:00", end: "04:00"}
 
-  backup: {interval: 6h, keep: 28}
   deletionProtection: true
   remediation: {}
   notifications:

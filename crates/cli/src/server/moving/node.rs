@@ -10,12 +10,12 @@ use nico_api::kubernetes_cluster::conditions::ROLLING_OUT;
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, Phase};
 use nico_api::node_change::NodeChange;
 use nico_api::{KubernetesCluster, Machine, NixosConfiguration, condition};
+use nico_backups::transfer::{self, Host};
 use nico_enrolment::init::server_module::{self, Settings, Source};
 use nico_runtime::server_status::ServerStatus;
 use nico_server::access::Launch;
 use nico_server::copies;
 use nico_server::moving::{ARRIVAL_FILE, Move, Stage};
-use nico_server::transfer::{self, Host};
 use nico_ssh::{Session, quote};
 use nico_terminal::text::printable;
 use tokio::time::{Instant, sleep, timeout};
@@ -197,7 +197,7 @@ impl Node {
     /// Waits until the new server has copied its backups to other nodes, if there are any.
     pub(super) async fn await_copies(&self, machines: &[Machine], target: &Client) {
         let copied = async {
-            while ServerStatus::fetch(target).await.has_local_backups {
+            while !ServerStatus::fetch(target).await.has_copies {
                 sleep(POLL_INTERVAL).await;
             }
         };
@@ -213,12 +213,7 @@ impl Node {
     /// Says where the server and its backups are now.
     pub(super) fn conclusion(&self, machines: &[Machine], credentials: &Credentials) -> String {
         let holders = copies::holders(&self.machine, machines);
-        let has_bucket = self
-            .cluster
-            .spec
-            .backup
-            .iter()
-            .any(|it| it.storage.s3.is_some());
+        let has_bucket = self.cluster.spec.backup().storage.s3.is_some();
         let copies = match holders.first().and_then(|it| it.address()) {
             Some(address) => format!(
                 "Its backups are copied to {}. If {} is lost, run `nico server --recover-from {address}` here.",

@@ -74,6 +74,12 @@ impl KubernetesCluster {
         (is_current && needed.changes.iter().all(|it| given.changes.contains(it))).then_some(given)
     }
 
+    /// Returns the value of the annotation [`labels::SKIP_BACKUP`] that lets the current rollout go on without a backup.
+    pub fn backup_waiver(&self) -> Option<String> {
+        let rollout = self.status.as_ref()?.rollout.as_ref()?;
+        Some(format!("{:.0}", rollout.started_at.as_ref()?.0))
+    }
+
     /// Returns a `nico` command line about the cluster, in backticks.
     pub fn command(&self, verb: &str) -> String {
         let name = self.name_any();

@@ -149,10 +149,10 @@ pub struct KubernetesClusterSpec {
     #[schemars(length(min = 1, max = 317))]
     pub failure_domain_label: Option<String>,
 
-    /// Whether new Nodes register with a taint that keeps Pods away until NICO has applied their Machine's `spec.node`. The
-    /// flake receives the taint in `cluster.nix`, so changing this field starts a rollout.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub startup_taint: bool,
+    /// Whether new Nodes register with a taint that keeps Pods away until NICO has applied their Machine's `spec.node`.
+    /// Defaults to true. The flake receives the taint in `cluster.nix`, so changing this field starts a rollout.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub startup_taint: Option<bool>,
     /// Stable address of the cluster's API server, such as a virtual IP or a load balancer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     // A pattern, because Kubernetes accepts `isIP` in a CRD only from version 1.31.
@@ -193,8 +193,7 @@ pub struct KubernetesClusterSpec {
     /// Strategy for rolling out changes to the nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollout: Option<RolloutStrategy>,
-    /// Backups of etcd: on a schedule, before a Kubernetes upgrade, and before the cluster is deleted.
-    /// Without this field, backups are taken only on request.
+    /// The schedule, the storage and the key of the etcd backups. Without this field, its defaults apply.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<Box<BackupPolicy>>,
     /// Whether NICO defragments an etcd member that is full or has much unused space, at most once a day. If the
@@ -204,8 +203,9 @@ pub struct KubernetesClusterSpec {
 
     /// Whether a host reboots once if NICO cannot log in after its rollback, and its network still differs from before the
     /// change. With power control, NICO cycles a host that stays silent. A host that may need a passphrase is spared.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub reboot_after_lockout: bool,
+    /// Defaults to true.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reboot_after_lockout: Option<bool>,
 
     /// If set, even to `{}`, NICO repairs a node that stays unhealthy: it restarts Kubernetes, reboots, power-cycles, and
     /// finally replaces it with a spare.
@@ -379,9 +379,9 @@ pub struct RolloutStrategy {
     #[serde(deserialize_with = "crate::duration::deserialize")]
     #[schemars(schema_with = "crate::schema::duration")]
     pub min_healthy_time: Duration,
-    /// If set, the next node is drained only when every workload that a drain has disturbed has as many ready Pods as
-    /// before, and a drain keeps the last ready replica of a workload until another is ready. A workload that has not
-    /// recovered after this time stops the rollout.
+    /// Time that a workload gets to recover from a drain, after which the rollout stops. Until then, the next node is not
+    /// drained, and a drain keeps the last ready replica until another is ready. Defaults to 10 minutes. `0s` switches
+    /// this protection off.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(deserialize_with = "crate::duration::deserialize_option")]
     #[schemars(schema_with = "crate::schema::duration")]
@@ -450,6 +450,13 @@ impl RolloutStrategy {
         self.check_removed_apis != Some(false)
     }
 
+    /// Returns `waitForWorkloads`, or its default; `None` if it is switched off.
+    pub fn workload_timeout(&self) -> Option<std::time::Duration> {
+        let timeout =
+            (self.wait_for_workloads).map_or(std::time::Duration::from_mins(10), Into::into);
+        (!timeout.is_zero()).then_some(timeout)
+    }
+
     /// Returns `watchTime`, or its default.
     #[doc(hidden)]
     pub fn watch_time(&self) -> std::time::Duration {
@@ -515,6 +522,11 @@ impl KubernetesClusterSpec {
     /// Returns the rollout strategy, with defaults applied.
     pub fn rollout(&self) -> RolloutStrategy {
         self.rollout.clone().unwrap_or_default()
+    }
+
+    /// Returns `backup`, with defaults applied.
+    pub fn backup(&self) -> BackupPolicy {
+        self.backup.as_deref().cloned().unwrap_or_default()
     }
 
     /// Returns whether each machine receives an SSH key of its own.

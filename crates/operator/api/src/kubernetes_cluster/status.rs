@@ -119,7 +119,7 @@ pub struct KubernetesClusterStatus {
     /// The error of the workload cluster for each Machine whose `spec.node` it refuses.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub refused_node_edits: BTreeMap<String, String>,
-    /// The workloads that a drain has disturbed, until they have recovered. Only with `rollout.waitForWorkloads`.
+    /// The workloads that a drain has disturbed, until they have recovered.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub disturbed_workloads: Vec<super::DisturbedWorkload>,
     /// The request to the workload cluster that holds up all later ones.

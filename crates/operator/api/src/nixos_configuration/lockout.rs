@@ -31,11 +31,10 @@ impl NixosConfiguration {
             .then_some(lockout)
     }
 
-    /// Whether the spec or the machine's cluster lets a reboot end a lock-out.
+    /// Whether a reboot may end a lock-out. The spec or the machine's cluster can forbid that.
     pub fn reboots_after_lockout(&self) -> bool {
-        self.spec.activation().reboot_after_lockout
-            || self
-                .annotations()
-                .contains_key(labels::REBOOT_AFTER_LOCKOUT)
+        let of_cluster = self.annotations().get(labels::REBOOT_AFTER_LOCKOUT);
+        (self.spec.activation().reboot_after_lockout)
+            .unwrap_or(of_cluster.is_none_or(|it| it != "false"))
     }
 }

@@ -1,11 +1,12 @@
 use std::process::Command;
 
-use nico_sops::KeyKind;
+use nico_sops::{Identity, KeyKind};
 use prost::Message;
 use sha2::{Digest, Sha256};
 
 use super::snapshot::Response;
 use super::*;
+use crate::SshKey;
 
 fn keys() -> Keys {
     Keys {
@@ -66,6 +67,77 @@ fn the_incarnation_follows_from_the_ca() {
     };
     assert_eq!(of("tls/server-ca.crt b2xk"), of("pki/ca.crt b2xk"));
     assert_ne!(of("pki/ca.crt b2xk"), of("pki/ca.crt bmV3"));
+}
+
+/// Returns the private key, the public key and the fingerprint from `ssh-keygen`.
+fn ssh_key(arguments: &[&str]) -> [String; 3] {
+    let script = r#"ssh-keygen -q -f key -N '' "$@" && ssh-keygen -lf key | cut -d ' ' -f 2 | tr -d '\n' >fingerprint"#;
+    let directory = tempfile::tempdir().unwrap();
+    let mut shell = Command::new("sh");
+    shell
+        .args(["-c", script, "sh"])
+        .args(arguments)
+        .current_dir(&directory);
+    assert!(shell.status().unwrap().success());
+    ["key", "key.pub", "fingerprint"]
+        .map(|it| std::fs::read_to_string(directory.path().join(it)).unwrap())
+}
+
+#[test]
+fn the_unrestricted_ssh_keys_of_root_open_a_backup() {
+    if nico_requirements::find("ssh-keygen").is_none() {
+        return nico_requirements::skip("ssh-keygen is not installed");
+    }
+    let cases = [
+        ("", ssh_key(&["-t", "ed25519", "-N", "secret"]), true),
+        ("  ", ssh_key(&["-t", "rsa", "-b", "2048"]), true),
+        ("command=\"true\" ", ssh_key(&["-t", "ed25519"]), false),
+        ("# ", ssh_key(&["-t", "ed25519"]), false),
+        ("", ssh_key(&["-t", "ed25519", "-C", "nico"]), false),
+    ];
+    let unusable = format!("backup-ssh-key: {}", ssh_key(&["-t", "ecdsa"])[1]);
+    let lines = cases
+        .iter()
+        .map(|(options, key, _)| format!("backup-ssh-key: {options}{}", key[1]));
+    let header = unusable + &String::from_iter(lines).repeat(2);
+    let host = [
+        header.as_bytes(),
+        &output(&database(), &Sha256::digest(database())),
+    ]
+    .concat();
+    let take = |keys: &Keys| {
+        let mut file = vec![];
+        (
+            write(&host[..], &mut file, keys, Manifest::default()).unwrap(),
+            file,
+        )
+    };
+    let ((manifest, file), (_, later)) = (take(&keys()), take(&keys()));
+    assert_eq!(manifest.ssh_keys, [&*cases[0].1[2], &*cases[1].1[2]]);
+    for (options, [private, ..], opens) in &cases {
+        let key =
+            SshKey::parse(&private.replace('\n', "\r\n"), || Ok("secret".to_owned())).unwrap();
+        assert_eq!(
+            verify_file(&file[..], &[key.as_age()]).is_ok(),
+            *opens,
+            "{options}"
+        );
+        let own = key.unseal(manifest.sealed_key.as_ref().unwrap());
+        assert_eq!(own.is_some(), *opens, "{options}");
+        if let Some(own) = own {
+            verify_file(&file[..], &[own.as_age()]).unwrap();
+            verify_file(&later[..], &[own.as_age()]).unwrap_err();
+        }
+    }
+    let wrong = SshKey::parse(&cases[0].1[0], || Ok("wrong".to_owned()));
+    assert_eq!(wrong.err().unwrap().to_string(), "the passphrase is wrong");
+
+    let identities = vec![Identity::generate(KeyKind::PostQuantum)];
+    let (manifest, _) = take(&Keys {
+        identities,
+        ..keys()
+    });
+    assert_eq!((manifest.ssh_keys.len(), manifest.sealed_key), (0, None));
 }
 
 #[test]
@@ -154,7 +226,7 @@ fn a_snapshot_that_is_cut_off_or_has_another_hash_is_no_backup() {
 fn a_backup_of_42ea0160_is_intact_and_has_an_incarnation() {
     const KEY: &str = "AGE-SECRET-KEY-1VMYFZL9395DJZ56GZA62EYL6XA0K7FTP87GFXEJG9U668UV9M8RS28R9F5";
     let file = include_bytes!("42ea0160.tar.age");
-    let manifest = verify_file(&file[..], &Vec::from_iter(Identity::all(KEY))).unwrap();
+    let manifest = verify_file(&file[..], &[Identity::parse(KEY).unwrap().as_age()]).unwrap();
     assert_eq!(
         (&*manifest.cluster, manifest.incarnation),
         ("home", Some(incarnation(b"ca")))

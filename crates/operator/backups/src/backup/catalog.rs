@@ -1,36 +1,27 @@
 //! Keeps the EtcdBackups of each cluster in step with its storage.
 
 use std::pin::pin;
-use std::time::Duration;
 
-use futures::StreamExt;
+use futures::{StreamExt, stream};
 use kube::ResourceExt;
 use kube::api::{DeleteParams, ListParams, PostParams};
 use kube::core::PartialObjectMeta;
 use kube::runtime::{WatchStreamExt, watcher};
 use nico_api::etcd_backup::Storage;
 use nico_api::machine_operation::OperationPhase;
-use nico_api::{EtcdBackup, EtcdBackupStatus, KubernetesCluster};
+use nico_api::{EtcdBackup, EtcdBackupStatus, KubernetesCluster, Machine, labels};
+use nico_cluster_plan::role::Role;
 use nico_runtime::clock;
-use tokio::time::timeout;
 
+use super::copies::Copies;
 use super::schedule::{Key, Listing, Schedule};
 use super::{STORAGE_LOCK, report, retention};
-use crate::environment::Environment;
+use crate::environment::{Directory, Environment};
 use crate::error::Error;
 use crate::storage::{Record, Repository};
 use crate::stored::verify;
 
-/// Time limit for listing the storage of one cluster.
-const TIMEOUT: Duration = Duration::from_mins(2);
-
-pub(super) fn storage_of(cluster: &KubernetesCluster) -> Storage {
-    cluster
-        .spec
-        .backup
-        .as_ref()
-        .map_or_default(|it| it.storage.clone())
-}
+const PARALLEL_LISTINGS: usize = 8;
 
 /// The status of a stored backup. Whoever can write to the storage must not choose the Secrets that NICO reads.
 pub(super) fn status_of(
@@ -41,13 +32,15 @@ pub(super) fn status_of(
 ) -> EtcdBackupStatus {
     EtcdBackupStatus {
         phase: Some(OperationPhase::Succeeded),
-        location: Some(repository.location(name)),
+        message: None,
+        location: repository.durable_location(name),
+        copies: vec![],
         storage,
         ..record.status
     }
 }
 
-async fn backups_of(
+pub(super) async fn backups_of(
     environment: &Environment,
     cluster: &KubernetesCluster,
 ) -> Result<Vec<EtcdBackup>, Error> {
@@ -98,7 +91,11 @@ pub(super) async fn delete_expired(
             tracing::debug!(%error, "cannot determine the incarnation of a backup");
         }
     }
-    let keep = cluster.spec.backup.clone().unwrap_or_default().keep;
+    let policy = cluster.spec.backup();
+    let keep = match (&policy.storage.s3, &environment.directory) {
+        (None, Directory::Cache(_)) => policy.keep.min(retention::KEEP_ON_NODES),
+        _ => policy.keep,
+    };
     let restores = environment.list(&namespace, &ListParams::default()).await?;
     let mut result = Ok(());
     for backup in retention::expired(&backups, keep, &restores) {
@@ -132,6 +129,10 @@ pub(crate) async fn follow_storage(environment: &Environment) {
     let mut clusters = pin!(clusters.default_backoff().applied_objects());
     let backups = context.watch::<PartialObjectMeta<EtcdBackup>>(watcher::Config::default());
     let mut backups = pin!(backups.default_backoff());
+    let control_plane = format!("{}={}", labels::ROLE, Role::ControlPlane.as_str());
+    let machines = context
+        .watch::<PartialObjectMeta<Machine>>(watcher::Config::default().labels(&control_plane));
+    let mut machines = pin!(machines.default_backoff());
     let mut schedule = Schedule::default();
     loop {
         tokio::select! {
@@ -141,9 +142,15 @@ pub(crate) async fn follow_storage(environment: &Environment) {
             Some(event) = backups.next() => if let Ok(watcher::Event::Delete(backup)) = event {
                 schedule.refresh(&backup.namespace().unwrap_or_default(), clock::instant());
             },
+            Some(event) = machines.next() => match event {
+                Ok(watcher::Event::Apply(it) | watcher::Event::InitApply(it)) => schedule.claim(&it.metadata, clock::instant()),
+                Ok(watcher::Event::Delete(it)) => schedule.release(&it.metadata),
+                _ => {}
+            },
             () = clock::sleep_until(schedule.next(clock::instant())) => {
-                for cluster in schedule.due(clock::instant()) {
-                    let listing = list(environment, &cluster).await;
+                let due = schedule.due(clock::instant());
+                let listings = stream::iter(due).map(|it| async { (list(environment, &it).await, it) });
+                for (listing, cluster) in listings.buffer_unordered(PARALLEL_LISTINGS).collect::<Vec<_>>().await {
                     schedule.record(&cluster, listing, clock::instant());
                 }
             }
@@ -152,18 +159,40 @@ pub(crate) async fn follow_storage(environment: &Environment) {
 }
 
 async fn list(environment: &Environment, (namespace, name): &Key) -> Listing {
-    match timeout(TIMEOUT, import(environment, namespace, name)).await {
-        Ok(Ok(listing)) => listing,
-        Ok(Err(error)) => {
-            tracing::warn!(namespace, cluster = name, %error, "cannot list the stored backups");
-            Listing::Failed
-        }
-        Err(_) => Listing::Failed,
-    }
+    let listing = Box::pin(synchronize(environment, namespace, name)).await;
+    listing.unwrap_or_else(|error| {
+        tracing::warn!(namespace, cluster = name, %error, "cannot list the stored backups");
+        Listing::Failed
+    })
 }
 
-/// Creates an EtcdBackup for each stored backup that has none, and fails those whose files are gone.
-async fn import(environment: &Environment, namespace: &str, name: &str) -> Result<Listing, Error> {
+/// Fetches a backup from the nodes if the operator's directory has lost it.
+pub(crate) async fn retrieve(
+    environment: &Environment,
+    namespace: &str,
+    name: &str,
+) -> Result<(), Error> {
+    let backup = environment
+        .api::<EtcdBackup>(namespace)
+        .get_opt(name)
+        .await?;
+    let Some(backup) = backup.filter(|it| it.status.iter().any(|it| !it.copies.is_empty())) else {
+        return Ok(());
+    };
+    let cluster = &backup.spec.cluster_ref.name;
+    let repository = Repository::open(environment, namespace, cluster, &Storage::default()).await?;
+    if !repository.names().await?.contains(name) {
+        Box::pin(synchronize(environment, namespace, cluster)).await?;
+    }
+    Ok(())
+}
+
+/// Brings the storage, the copies on the nodes and the EtcdBackups of a cluster in step.
+async fn synchronize(
+    environment: &Environment,
+    namespace: &str,
+    name: &str,
+) -> Result<Listing, Error> {
     let Some(cluster) = environment
         .api::<KubernetesCluster>(namespace)
         .get_opt(name)
@@ -171,27 +200,69 @@ async fn import(environment: &Environment, namespace: &str, name: &str) -> Resul
     else {
         return Ok(Listing::NoCluster);
     };
-    let storage = storage_of(&cluster);
-    if storage.s3.is_none() && environment.directory.is_none() {
+    let policy = cluster.spec.backup();
+    let _lock = environment.lock(STORAGE_LOCK, namespace, name).await;
+    let repository = Repository::open(environment, namespace, name, &policy.storage).await?;
+    let backups = backups_of(environment, &cluster).await?;
+    let Some(mut copies) = Copies::survey(environment, &cluster, &repository, &backups).await?
+    else {
+        let imported = import(environment, &cluster, &repository, &backups, None).await;
+        return imported.map(|()| Listing::Complete);
+    };
+    copies.fetch(&backups).await?;
+    let imported = import(environment, &cluster, &repository, &backups, Some(&copies)).await;
+    let backups = backups_of(environment, &cluster).await?;
+    copies.spread(&backups, policy.keep).await?;
+    report_copies(environment, &backups, &copies).await?;
+    let problems = copies.close().await.join("; ");
+    imported?;
+    if problems.is_empty() {
         return Ok(Listing::Complete);
     }
-    let _lock = environment.lock(STORAGE_LOCK, namespace, name).await;
-    let repository = Repository::open(environment, namespace, name, &storage).await?;
-    let (stored, backups) = (
-        repository.names().await?,
-        backups_of(environment, &cluster).await?,
+    tracing::debug!(
+        namespace,
+        cluster = name,
+        problems,
+        "the copies of the backups are incomplete"
     );
-    for backup in backups
-        .iter()
-        .filter(|it| it.is_good() && !stored.contains(&it.name_any()))
-    {
+    Ok(Listing::Partial)
+}
+
+/// Updates `status.copies` of the good backups.
+pub(super) async fn report_copies(
+    environment: &Environment,
+    backups: &[EtcdBackup],
+    copies: &Copies<'_>,
+) -> Result<(), Error> {
+    for backup in backups.iter().filter(|it| it.is_good()) {
+        let (status, copies) = (backup.status.clone().unwrap_or_default(), copies.of(backup));
+        if status.copies != copies {
+            report(environment, backup, &EtcdBackupStatus { copies, ..status }).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Creates an EtcdBackup for each stored backup that has none, and fails those whose files are gone.
+async fn import(
+    environment: &Environment,
+    cluster: &KubernetesCluster,
+    repository: &Repository,
+    backups: &[EtcdBackup],
+    copies: Option<&Copies<'_>>,
+) -> Result<(), Error> {
+    let (stored, storage) = (repository.names().await?, cluster.spec.backup().storage);
+    let is_gone = |it: &&EtcdBackup| {
+        !stored.contains(&it.name_any()) && copies.is_none_or(|copies| copies.of(it).is_empty())
+    };
+    for backup in backups.iter().filter(|it| it.is_good()).filter(is_gone) {
         let mut status = backup.status.clone().unwrap_or_default();
         if status.storage.s3 == storage.s3 {
-            status.phase = Some(OperationPhase::Failed);
-            status.message = Some(format!(
-                "{} or its record is missing",
-                repository.location(&backup.name_any())
-            ));
+            (status.phase, status.copies) = (Some(OperationPhase::Failed), vec![]);
+            status.message = Some(match repository.durable_location(&backup.name_any()) {
+                Some(location) => format!("{location} or its record is missing"),
+                None => "no node has a copy".to_owned(),
+            });
             report(environment, backup, &status).await?;
         }
     }
@@ -204,34 +275,34 @@ async fn import(environment: &Environment, namespace: &str, name: &str) -> Resul
             let Some(mut record) = repository.record(backup).await? else {
                 return Ok(());
             };
-            record.spec.cluster_ref.name = name.to_owned();
+            record.spec.cluster_ref.name = cluster.name_any();
             let object = match existing {
                 Some(existing) => existing.clone(),
                 None => {
-                    let object = EtcdBackup::new(backup, record.spec.clone());
-                    environment
-                        .api(namespace)
-                        .create(&PostParams::default(), &object)
-                        .await?
+                    let api = environment.api(&cluster.namespace().unwrap_or_default());
+                    api.create(
+                        &PostParams::default(),
+                        &EtcdBackup::new(backup, record.spec.clone()),
+                    )
+                    .await?
                 }
             };
-            report(
-                environment,
-                &object,
-                &status_of(record, backup, &repository, storage.clone()),
-            )
-            .await
+            let status = EtcdBackupStatus {
+                copies: copies.map_or_default(|it| it.of(&object)),
+                ..status_of(record, backup, repository, storage.clone())
+            };
+            report(environment, &object, &status).await
         };
         // The directory has another path after a move of the server.
         let has_moved = (existing.iter().flat_map(|it| &it.status)).any(|it| {
             it.storage.s3.is_none()
                 && storage.s3.is_none()
-                && it.location != Some(repository.location(backup))
+                && it.location != repository.durable_location(backup)
         });
         if has_moved || !existing.is_some_and(EtcdBackup::is_good) {
             // One damaged record must not hide the others.
             result = result.and(add.await);
         }
     }
-    result.map(|()| Listing::Complete)
+    result
 }

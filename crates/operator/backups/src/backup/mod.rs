@@ -1,10 +1,13 @@
 //! The EtcdBackup controller.
 //!
 //! - [`take`]: streams a snapshot from a host into the storage
+//! - [`copies`]: keeps the newest backups on nodes; [`holders`]: decides on which
 //! - [`retention`]: decides which backups are deleted
 //! - [`catalog`]: keeps the EtcdBackups in step with the storage; [`schedule`]: decides when
 
 mod catalog;
+pub(crate) mod copies;
+pub(crate) mod holders;
 mod retention;
 mod schedule;
 mod take;
@@ -23,7 +26,7 @@ use nico_runtime::status;
 use crate::environment::Environment;
 use crate::error::Error;
 
-pub(crate) use catalog::follow_storage;
+pub(crate) use catalog::{follow_storage, retrieve};
 
 /// The work that needs a cluster's storage to itself.
 const STORAGE_LOCK: &str = "storage";
@@ -69,7 +72,7 @@ pub(crate) async fn reconcile(
     };
     report(environment, &backup, &started).await?;
     let (status, kind, reason, note) =
-        match take::take(environment, &cluster, &backup, started.clone()).await {
+        match Box::pin(take::take(environment, &cluster, &backup, started.clone())).await {
             Ok(status) => (
                 status,
                 EventKind::Normal,

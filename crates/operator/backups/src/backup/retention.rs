@@ -8,6 +8,24 @@ use nico_api::{EtcdBackup, EtcdRestore};
 /// The number of failed backups that stay listed.
 const FAILURES: usize = 3;
 
+/// The most backups of each trigger that the nodes keep: a day of the default schedule.
+pub(super) const KEEP_ON_NODES: i32 = 4;
+
+/// Returns the names of the backups that the nodes keep, the newest first, and of the other good ones.
+pub(super) fn on_nodes(backups: &[EtcdBackup], keep: i32) -> (Vec<String>, Vec<String>) {
+    let is_local =
+        |it: &&EtcdBackup| it.is_good() && it.status.iter().all(|it| it.storage.s3.is_none());
+    let mut local = Vec::from_iter(backups.iter().filter(is_local).cloned());
+    local.sort_by_key(|it| Reverse(it.time()));
+    let dropped = expired(&local, keep.min(KEEP_ON_NODES), &[]);
+    let dropped = Vec::from_iter(dropped.into_iter().map(ResourceExt::name_any));
+    let kept = local
+        .iter()
+        .map(ResourceExt::name_any)
+        .filter(|it| !dropped.contains(it));
+    (kept.collect(), dropped)
+}
+
 /// Returns the backups to delete. The newest `keep` good ones of each trigger stay, and always at least one, so that a
 /// schedule never displaces the backup from before an upgrade, and failures never displace a good backup. A backup
 /// that a restore still needs stays too. Each incarnation is counted separately, so that a new, empty cluster never

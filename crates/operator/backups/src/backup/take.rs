@@ -8,31 +8,77 @@ use nico_api::{EtcdBackup, EtcdBackupStatus, KubernetesCluster, Machine};
 use nico_cluster_plan::role::Role;
 use nico_distribution::script::restore::read_backup;
 use nico_runtime::clock;
+use nico_runtime::events::EventKind;
 use tokio_util::io::SyncIoBridge;
 
-use super::catalog::{status_of, storage_of};
+use super::catalog::{backups_of, report_copies, status_of};
+use super::copies::Copies;
 use crate::archive::{self, Manifest};
 use crate::environment::Environment;
 use crate::error::Error;
 use crate::keys::Keys;
 use crate::storage::{PIPE_BYTES, Record, Repository};
 
-/// Returns the status of the stored backup. A backup with the same name is never replaced.
+/// Stores a backup, copies it to the nodes, and returns its status.
 pub(super) async fn take(
     environment: &Environment,
     cluster: &KubernetesCluster,
     backup: &EtcdBackup,
     started: EtcdBackupStatus,
 ) -> Result<EtcdBackupStatus, Error> {
-    let (namespace, name, storage) = (
+    let (namespace, policy) = (
         cluster.namespace().unwrap_or_default(),
-        backup.name_any(),
-        storage_of(cluster),
+        cluster.spec.backup(),
     );
-    let repository =
-        Repository::open(environment, &namespace, &cluster.name_any(), &storage).await?;
+    let repository = Repository::open(
+        environment,
+        &namespace,
+        &cluster.name_any(),
+        &policy.storage,
+    )
+    .await?;
+    let mut status = store(environment, cluster, &repository, backup, started).await?;
+    let mut all = backups_of(environment, cluster).await?;
+    all.retain(|it| it.metadata.name != backup.metadata.name);
+    let stored = EtcdBackup {
+        status: Some(status.clone()),
+        ..backup.clone()
+    };
+    let with_new = [&all[..], std::slice::from_ref(&stored)].concat();
+    let Some(mut copies) = Copies::survey(environment, cluster, &repository, &with_new).await?
+    else {
+        return Ok(status);
+    };
+    copies.spread(&with_new, policy.keep).await?;
+    report_copies(environment, &all, &copies).await?;
+    status.copies = copies.of(&stored);
+    let problems = copies.close().await.join("; ");
+    if status.copies.is_empty() && !repository.is_durable() {
+        repository.delete(&backup.name_any()).await?;
+        return Err(Error::Failed(format!(
+            "no node has taken a copy, and the operator has no storage of its own: {problems}"
+        )));
+    } else if !problems.is_empty() {
+        let note = format!("cannot copy backup {} to {problems}", backup.name_any());
+        environment
+            .record(cluster, EventKind::Warning, "BackupNotCopied", note)
+            .await;
+    }
+    Ok(status)
+}
+
+/// Returns the status of the stored backup. A backup with the same name is never replaced.
+async fn store(
+    environment: &Environment,
+    cluster: &KubernetesCluster,
+    repository: &Repository,
+    backup: &EtcdBackup,
+    started: EtcdBackupStatus,
+) -> Result<EtcdBackupStatus, Error> {
+    let (namespace, name) = (cluster.namespace().unwrap_or_default(), backup.name_any());
+    let storage = cluster.spec.backup().storage;
     if let Some(record) = repository.record(&name).await? {
-        return Ok(status_of(record, &name, &repository, storage));
+        return Ok(status_of(record, &name, repository, storage));
     }
     let keys = Keys::read_or_create(&environment.context.client, &namespace, &storage).await?;
     let status = cluster.status.clone().unwrap_or_default();
@@ -49,7 +95,7 @@ pub(super) async fn take(
     let mut first_error = None;
     for machine in sources(cluster, machines) {
         let (manifest, size) =
-            match stream(environment, &machine, &repository, &name, &keys, &manifest).await? {
+            match stream(environment, &machine, repository, &name, &keys, &manifest).await? {
                 Ok(stored) => stored,
                 Err(error) => {
                     first_error.get_or_insert(error);
@@ -59,7 +105,9 @@ pub(super) async fn take(
         let status = EtcdBackupStatus {
             phase: Some(OperationPhase::Succeeded),
             finished_at: Some(Time(clock::now())),
-            location: Some(repository.location(&name)),
+            location: repository.durable_location(&name),
+            ssh_keys: manifest.ssh_keys,
+            sealed_key: manifest.sealed_key,
             size: i64::try_from(size).ok(),
             distribution: manifest.distribution,
             kubernetes_version: manifest.kubernetes_version,
@@ -70,7 +118,7 @@ pub(super) async fn take(
             storage: storage.clone(),
             ..started.clone()
         };
-        let record = Record {
+        let mut record = Record {
             spec: backup.spec.clone(),
             status,
         };
@@ -79,6 +127,9 @@ pub(super) async fn take(
             repository
                 .read(&name, move |file| archive::verify(file, &keys))
                 .await?;
+            if repository.directory().is_some() {
+                record.status.sha256 = Some(repository.sha256(&name).await?);
+            }
             repository.put_record(&name, &record).await
         };
         if let Err(error) = completed.await {

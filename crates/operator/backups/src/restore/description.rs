@@ -5,8 +5,8 @@ use nico_distribution::Distribution::{K0s, Kubeadm, Rke2};
 use super::proposal::{Choice, Host, has_other_ca};
 use crate::archive::Manifest;
 
-pub(super) const REVERTED_TOKEN: &str = "Warning: the join token of the backup becomes valid again, which undoes its \
-    rotation. Run `nico rotate-token` afterwards.";
+pub(super) const REVERTED_TOKEN: &str = "Warning: the join token of the backup becomes valid again, until the \
+    cluster is Ready and NICO has rotated it.";
 
 /// Words what will happen and what is lost. `backup` is absent in a recovery.
 pub(super) fn describe(

@@ -18,8 +18,9 @@ use tokio_util::io::SyncIoBridge;
 use super::marked::{self, scripts};
 use super::observe::Objects;
 use super::plan::Action;
-use super::reconnect;
+use super::{kubeconfigs, reconnect};
 use crate::archive;
+use crate::backup::retrieve;
 use crate::environment::Environment;
 use crate::error::Error;
 use crate::storage::PIPE_BYTES;
@@ -83,19 +84,37 @@ impl<'a> Executor<'a> {
                 let keeps = Mark::of(first).and_then(|it| it.keeps);
                 self.run("stop", scripts.stop(keeps.as_deref())).await
             }
-            Action::Start if self.objects.restore.spec.backup_ref.is_some() => {
-                self.run("restore the backup on", self.first()?.1.restore())
-                    .await
+            Action::Start => {
+                let scripts = self.first()?.1;
+                match self.objects.restore.spec.backup_ref {
+                    Some(_) => self.run("restore the backup on", scripts.restore()).await?,
+                    None => self.run("reset etcd on", scripts.recover()).await?,
+                }
+                // A webhook may refuse until its Pod runs, which must not undo the restore. `Reconnect` insists.
+                if let Err(error) = self.revoke_kubeconfigs().await {
+                    let (first, note) = (self.first()?.0, error.to_string());
+                    self.environment
+                        .record(first, EventKind::Warning, "RestoreBlocked", note)
+                        .await;
+                }
+                Ok(())
             }
-            Action::Start => self.run("reset etcd on", self.first()?.1.recover()).await,
             Action::Complete => {
                 self.run("complete the restore on", self.first()?.1.complete())
                     .await
             }
             Action::Reconnect => {
                 let (first, scripts) = self.first()?;
-                reconnect::run(self.environment, &self.objects.restore, first, scripts).await
+                reconnect::run(self.environment, &self.objects.restore, first, scripts).await?;
+                self.revoke_kubeconfigs().await
             }
+        }
+    }
+
+    async fn revoke_kubeconfigs(&self) -> Result<(), Error> {
+        match kubeconfigs::script(&self.objects.restore, self.objects.cluster.as_ref()) {
+            Some(script) => self.run("revoke kubeconfigs through", script).await,
+            None => Ok(()),
         }
     }
 
@@ -201,6 +220,7 @@ impl<'a> Executor<'a> {
             .backup_ref
             .as_ref()
             .map_or("", |it| &it.name);
+        retrieve(self.environment, &self.namespace, name).await?;
         let (repository, keys) = open_backup(self.environment, &self.namespace, name).await?;
         let (writer, reader) = tokio::io::duplex(PIPE_BYTES);
         let (hosts, task) = (&self.environment.hosts, "copy the backup to");

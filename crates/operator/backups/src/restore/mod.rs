@@ -6,11 +6,12 @@
 //!
 //! - [`proposal`]: chooses the first node; [`description`]: words the plan that a user approves
 //! - [`plan`]: the next actions of a restore; [`guard`](mod@guard): those of a marked machine
-//! - [`observe`], [`execute`], [`marked`]: their I/O; [`reconnect`]: the workers, Pods and [`token`] after a restore
+//! - [`observe`], [`execute`], [`marked`]: their I/O; [`reconnect`]: the workers, Pods, [`token`] and [`kubeconfigs`] after a restore
 
 mod description;
 mod execute;
 mod guard;
+mod kubeconfigs;
 mod marked;
 mod observe;
 mod plan;

@@ -12,6 +12,7 @@ use nico_distribution::TokenId;
 
 use super::proposal::Host;
 use super::{guard, plan, token};
+use crate::backup::retrieve;
 use crate::environment::Environment;
 use crate::error::Error;
 use crate::stored::verify;
@@ -60,6 +61,7 @@ pub(super) async fn restore(
     let backup = restore.spec.backup_ref.as_ref().map(|it| it.name.clone());
     let manifest = match &backup {
         Some(backup) if status.step.is_none() && !restore.is_finished() => {
+            retrieve(environment, &namespace, backup).await?;
             match verify(environment, &namespace, backup).await {
                 Err(Error::Failed(cause)) => Some(Err(cause)),
                 other => Some(Ok(other?)),

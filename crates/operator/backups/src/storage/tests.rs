@@ -91,7 +91,10 @@ async fn a_full_disk_is_named_and_leaves_the_earlier_backup_and_the_free_space()
                 && error.contains("No space left on device"),
             "{error}"
         );
-        assert_eq!(repository.names().await.unwrap(), ["good"]);
+        assert_eq!(
+            repository.names().await.unwrap(),
+            ["good".to_owned()].into()
+        );
     }
     assert_eq!(size(&repository, "good").await, Ok(8 * MIB));
     store(&repository, "small", 7 * MIB).await.unwrap();
@@ -184,7 +187,10 @@ async fn an_s3_server_that_fails_in_mid_upload_loses_nothing() {
     );
 
     let mut server = start_server(&directory).await;
-    assert_eq!(repository.names().await.unwrap(), ["good"]);
+    assert_eq!(
+        repository.names().await.unwrap(),
+        ["good".to_owned()].into()
+    );
     assert_eq!(size(&repository, "good").await, Ok(25 * MIB));
     assert!(
         size(&repository, "interrupted")

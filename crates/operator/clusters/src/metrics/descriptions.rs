@@ -134,7 +134,7 @@ pub const DESCRIPTIONS: &[Metric] = &[
     Metric::gauge(
         "nico_etcd_backup_failing",
         &["namespace", "cluster"],
-        "1 if the last backup has failed or is overdue, otherwise 0; absent without `spec.backup`",
+        "1 if the last backup has failed, is overdue or is impossible, otherwise 0",
     ),
     Metric::gauge(
         "nico_cluster_stopped_machines",

@@ -26,6 +26,9 @@ fn exported(is_deleted: bool) -> String {
         ..PlaneStatus::default()
     });
     status.last_backup = Some(LastBackup {
+        location: None,
+        copies: vec![],
+        opens_with_ssh_key: true,
         name: "home-1".to_owned(),
         time: Time(at(5)),
         size: 1,

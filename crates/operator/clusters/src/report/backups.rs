@@ -3,6 +3,7 @@
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::EtcdBackup;
+use nico_api::etcd_backup::LastBackup;
 use nico_api::machine_operation::OperationPhase;
 use nico_terminal::text::size;
 use nico_terminal::tree::{Branch, Line, Span, Tone, list, set};
@@ -21,9 +22,19 @@ pub const TITLES: [&str; 8] = [
     "Incarnation",
 ];
 
-/// The note for a cluster that has [only local backups](super::status::ClusterReport::has_only_local_backups).
-pub(super) const ONLY_LOCAL: &str =
-    "all backups are on the NICO server's disk; add `backup.s3` to the spec";
+/// Says what a cluster's last backup lacks to outlast the disk of NICO's host.
+pub fn caveats(last: &LastBackup) -> impl Iterator<Item = &'static str> {
+    let only_local =
+        "the last backup is only on NICO's host; add a node, or `backup.s3` to the spec";
+    let needs_key =
+        "no SSH key opens the last backup; keep the output of `nico etcd key` elsewhere";
+    let all = [
+        (last.is_only_local(), only_local),
+        (!last.opens_with_ssh_key, needs_key),
+    ];
+    all.into_iter()
+        .filter_map(|(applies, text)| applies.then_some(text))
+}
 
 /// Sorts backups from the newest to the oldest.
 pub fn sort(backups: &mut [EtcdBackup]) {

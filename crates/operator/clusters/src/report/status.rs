@@ -113,7 +113,7 @@ pub struct ClusterReport {
     /// Warnings about the settings and credentials of the cluster. They do not affect `ready`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
-    /// Whether all backups would be lost together with the disk of the NICO server.
+    /// Whether the last backup would be lost together with the disk of NICO's host.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_only_local_backups: bool,
     /// The progress of the promotion, if the cluster follows another.

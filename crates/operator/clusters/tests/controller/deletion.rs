@@ -80,8 +80,11 @@ async fn a_blocked_deletion_is_reported_and_the_control_plane_waits_for_the_work
     };
     set_finalizers(json!(["test/hold", "nio.homystack.com/remove"])).await;
     lab.delete("home").await;
-    let message = lab.reason("home", kind::READY, "Deleting").await;
-    assert!(message.contains("w-01"), "{message}");
+    eventually("the deletion waits for w-01", async || {
+        let message = lab.reason("home", kind::READY, "Deleting").await;
+        message.contains("w-01").then_some(())
+    })
+    .await;
     assert_eq!(lab.status("home").await.phase, Some(Phase::Deleting));
     let left = lab.names::<NixosConfiguration>().await;
     assert!(left.contains(&"home-cp-01".to_owned()), "{left:?}");

@@ -1,5 +1,5 @@
 //! A fake of the machine controllers. It applies every NixosConfiguration immediately, registers a
-//! Node in the workload cluster, and records invariant violations.
+//! Node in the workload cluster, completes backups, and records invariant violations.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -7,11 +7,12 @@ use std::sync::{Arc, Mutex};
 use futures::{StreamExt, TryStreamExt};
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{Node, NodeSystemInfo, Pod};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, Time};
 use kube::api::{DeleteParams, Patch, PatchParams, PostParams};
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client, ResourceExt};
-use nico_api::{Machine, NixosConfiguration, labels};
+use nico_api::etcd_backup::Trigger;
+use nico_api::{EtcdBackup, Machine, NixosConfiguration, labels};
 use nico_runtime::clock;
 use serde_json::{Value, json};
 use tokio::task::JoinHandle;
@@ -115,6 +116,32 @@ struct Worker {
 
 impl Worker {
     async fn run(self) {
+        tokio::join!(self.apply_configurations(), self.complete_backups());
+    }
+
+    /// The backup of a stop stays open, so that a test can let it time out.
+    async fn complete_backups(&self) {
+        let backups = Api::<EtcdBackup>::namespaced(self.client.clone(), "default");
+        let changes = watcher(backups.clone(), watcher::Config::default());
+        let mut changes = changes.default_backoff().applied_objects().boxed();
+        while let Some(change) = changes.next().await {
+            // The CRD may not be served yet.
+            let Ok(backup) = change else { continue };
+            if !backup.is_finished() && backup.spec.trigger != Trigger::Stop {
+                let status =
+                    json!({"status": {"phase": "Succeeded", "startedAt": Time(clock::now())}});
+                let _ = backups
+                    .patch_status(
+                        &backup.name_any(),
+                        &PatchParams::default(),
+                        &Patch::Merge(status),
+                    )
+                    .await;
+            }
+        }
+    }
+
+    async fn apply_configurations(&self) {
         let configurations: Api<NixosConfiguration> = self.configurations();
         let changes = watcher(configurations, watcher::Config::default())
             .default_backoff()

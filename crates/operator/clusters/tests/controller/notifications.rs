@@ -58,6 +58,7 @@ async fn notifying_cluster(mut lab: Lab) -> (Lab, Operator, Arc<Mutex<Webhook>>)
     created.unwrap();
     let spec = json!({
         "controlPlane": {"machines": ["cp-01"]}, "dataPlane": {"machines": ["w-01"]},
+        "backup": {"interval": "0s"},
         "notifications": [{"name": "hook", "type": "generic-hmac", "secretRef": {"name": "hook"}}],
     });
     let operator = lab.form(spec).await;

@@ -184,6 +184,7 @@ async fn defect_06_cluster_nix_is_plain_data() {
 {
   clusterName = "solo";
   name = "solo";
+  startupTaint = "nico.homystack.com/uninitialized";
   controlPlane = [
     { name = "cp-01"; ip = "127.0.0.1"; hostname = "cp-01.lan"; }
   ];

@@ -43,6 +43,19 @@ forget_password() {
   esac
 }
 
+# usage: revoke_accounts LABEL [NAME=UID...]
+# Deletes the ServiceAccounts of personal kubeconfigs, except those that are listed.
+revoke_accounts() {
+  open_api
+  label=$1 kept='' accounts=namespaces/nico-users/serviceaccounts
+  shift
+  for account; do
+    is_gone "$accounts/${account%%=*}" || ! grep -qF "\"${account#*=}\"" "$work/api.body" ||
+      kept="$kept,metadata.name%21%3D${account%%=*}"
+  done
+  call_api DELETE "$accounts?labelSelector=$label&fieldSelector=${kept#,}"
+}
+
 not_ready='"conditions":[{"type":"Ready","status":"Unknown","reason":"Restored","message":"the host joins the restored cluster"}]'
 
 # usage: hand_over_node NAME

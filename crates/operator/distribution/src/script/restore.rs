@@ -51,6 +51,11 @@ pub fn hand_over_node(name: &str) -> String {
     call("hand_over_node", &[name])
 }
 
+/// Revokes the personal kubeconfigs, whose ServiceAccounts have this label. Those that are `kept`, as `NAME=UID`, stay.
+pub fn revoke_accounts(label: &str, kept: &[&str]) -> String {
+    call("revoke_accounts", &[&[label], kept].concat())
+}
+
 /// Makes a Node not Ready until its kubelet reports.
 pub fn distrust_node(name: &str) -> String {
     call("distrust_node", &[name])

@@ -45,11 +45,25 @@ installed_version() {
   timeout 10 "$@" 2>/dev/null | grep -oE 'v[0-9]+\.[0-9]+\.[0-9]+[A-Za-z0-9.+-]*' | sed 1q
 }
 
+# usage: authorized_keys_of USER
+# Prints the files in which the SSH server looks for the user's keys, if it lets the user in with a key.
+authorized_keys_of() {
+  sshd -T -C "user=$1" >"$work/sshd" 2>/dev/null && grep -qix 'pubkeyauthentication yes' "$work/sshd" || return 0
+  [ "$1" != root ] || ! grep -qixE 'permitrootlogin (no|forced-commands-only)' "$work/sshd" || return 0
+  home=$(awk -F: -v user="$1" '$1 == user { print $6 }' /etc/passwd)
+  awk -v user="$1" -v home="$home" 'tolower($1) == "authorizedkeysfile" {
+    for (i = 2; i <= NF; i++) { gsub(/%u/, user, $i); gsub(/%h/, home, $i); print ($i ~ /^\// ? "" : home "/") $i }
+  }' "$work/sshd" | while read -r file; do
+    [ ! -f "$root$file" ] || awk 1 "$root$file"
+  done
+}
+
 # Output:
 #   backup-distribution: NAME | none
 #   backup-version: VERSION
 #   backup-alarm: TYPE          for each active alarm
 #   backup-file: PATH BASE64    for each secret
+#   backup-ssh-key: LINE        for each authorized key of root, and of the user who has become root for this script
 #   backup-snapshot: follows
 # and then etcd's gRPC responses. Nothing is written to the host's disk.
 read_backup() {
@@ -67,6 +81,9 @@ read_backup() {
   ! call_etcd status 10 Maintenance/Status || grep -aoE 'alarm:(NOSPACE|CORRUPT)' "$work/status.body" | sed 's/^alarm:/backup-& /'
   for file in $secrets; do
     [ ! -f "$base/$file" ] || printf 'backup-file: %s %s\n' "$file" "$(base64 -w0 "$base/$file")"
+  done
+  for user in root ${SUDO_USER:-${DOAS_USER:-}}; do
+    authorized_keys_of "$user" | sed 's/^/backup-ssh-key: /'
   done
   echo 'backup-snapshot: follows'
   write_bytes 0 0 0 0 0 >"$work/request"

@@ -5,14 +5,16 @@
 
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
+use kube::api::{Patch, PatchParams};
 use kube::{Api, ResourceExt};
 use nico_api::kubernetes_cluster::conditions::READY;
 use nico_api::reason::BlockerReason;
 use nico_api::{KubernetesCluster, Machine, condition};
 use nico_cluster_plan::naming;
 use nico_cluster_plan::plan::configuration::JOIN_TOKEN;
-use nico_cluster_plan::secrets::PREVIOUS_TOKEN;
-use nico_distribution::{Distribution, script};
+use nico_cluster_plan::secrets::{PREVIOUS_TOKEN, RESTORED_TOKEN};
+use nico_distribution::{Distribution, TokenId, script};
+use serde_json::json;
 
 use super::Fleet;
 use crate::edits;
@@ -31,6 +33,16 @@ impl TokenRotation {
     /// Whether the cluster already has a new token, which only has to be stored.
     pub fn is_resumed(&self) -> bool {
         self.generated.is_some()
+    }
+
+    /// Whether the Secret has a token that was replaced once, and that a restore has brought back.
+    pub fn is_restored(&self) -> bool {
+        let token = |key| {
+            Some(TokenId::of(
+                str::from_utf8(&self.secret.data.as_ref()?.get(key)?.0).ok()?,
+            ))
+        };
+        token(RESTORED_TOKEN) == token(JOIN_TOKEN)
     }
 
     /// Returns the tool that applies the Secret from a file, and so would restore the old token.
@@ -144,8 +156,13 @@ impl Fleet {
         let data = secret.data.get_or_insert_default();
         let previous = data.insert(JOIN_TOKEN.to_owned(), ByteString(token.into()));
         data.extend(previous.map(|it| (PREVIOUS_TOKEN.to_owned(), it)));
+        let patch = json!({"metadata": {"resourceVersion": secret.resource_version()}, "data": secret.data});
+        let parameters = PatchParams {
+            field_manager: edits::post_params().field_manager,
+            ..PatchParams::default()
+        };
         self.secrets()
-            .replace(&secret.name_any(), &edits::post_params(), &secret)
+            .patch(&secret.name_any(), &parameters, &Patch::Merge(patch))
             .await?;
         Ok(())
     }

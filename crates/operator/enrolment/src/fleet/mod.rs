@@ -71,6 +71,11 @@ impl Fleet {
         }
     }
 
+    /// Reaches the hosts through `access`.
+    pub fn with_access(self, access: Access) -> Self {
+        Self { access, ..self }
+    }
+
     /// Names `user` in the Events of [`Self::accept`] and [`Self::blink`].
     pub fn on_behalf_of(mut self, user: &str) -> Self {
         self.user = Some(user.to_owned());

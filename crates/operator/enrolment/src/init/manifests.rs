@@ -21,14 +21,12 @@ const CLUSTER: &str = "manifests/cluster.yaml";
 const MACHINES: &str = "manifests/machines.yaml";
 
 /// The fields of every new cluster's spec. The rollout simulator reads this file too.
-const SAFE_DEFAULTS: &str = include_str!("defaults.yaml");
+const PREFERENCES: &str = include_str!("defaults.yaml");
 
 /// The fields of every new cluster's `spec.rollout`.
-const SAFE_ROLLOUTS: &str =
+const ROLLOUT_PREFERENCES: &str =
     "    # A change that cannot affect Pods, such as a new SSH key, needs no drain.
     harmlessChanges: {}
-    # The next node is drained only when the evicted workloads are as available as before.
-    waitForWorkloads: 10m
 ";
 
 /// The manifests of a repository, in memory. Only [`Manifests::read`] does I/O.
@@ -123,7 +121,7 @@ impl Manifests {
             true => format!("{DIRECTORY}/cluster-{name}.yaml"),
             false => CLUSTER.to_owned(),
         };
-        self.append(&path, &(manifests::yaml(&cluster) + SAFE_DEFAULTS));
+        self.append(&path, &(manifests::yaml(&cluster) + PREFERENCES));
         Ok(())
     }
 
@@ -141,7 +139,7 @@ impl Manifests {
         };
         let text = yaml_edit::append(
             &self.files[path],
-            &format!("  rollout:\n    # {comment}\n    reboot: {policy}\n{SAFE_ROLLOUTS}"),
+            &format!("  rollout:\n    # {comment}\n    reboot: {policy}\n{ROLLOUT_PREFERENCES}"),
         );
         self.set(path, text);
     }

@@ -65,13 +65,6 @@ pub async fn check(
         let findings = check_remote(fleet, directory, &source, manifests).await;
         findings.into_iter().for_each(&mut report);
     }
-    if !cluster.spec.reboot_after_lockout {
-        report(Finding::Warning(
-            "a firewall rule or a bridge that locks NICO out can survive its rollback; add \
-             `rebootAfterLockout: true` to the cluster's spec"
-                .to_owned(),
-        ));
-    }
     if cluster.spec.flux.is_some() {
         report(Finding::Warning(format!(
             "a push does not apply spec.flux; `nico bootstrap {}` installs Flux from it",
@@ -273,7 +266,7 @@ fn topology(cluster: &KubernetesCluster, planes: &[Vec<Machine>; 2]) -> String {
         .map(|plane| plane.iter().filter_map(member).collect());
     let topology = Topology {
         cluster: cluster.name_any(),
-        startup_taint: cluster.spec.startup_taint,
+        startup_taint: cluster.spec.startup_taint != Some(false),
         endpoint: cluster.spec.control_plane_endpoint.clone(),
         control_plane,
         workers,

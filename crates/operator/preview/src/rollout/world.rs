@@ -5,9 +5,11 @@ mod hosts;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::{BlockerStatus, EtcdClusterStatus, EtcdMemberStatus, Override};
+use nico_api::machine_operation::OperationPhase;
 use nico_api::names::MachineName;
 use nico_api::node_change::DrainKind;
 use nico_api::node_change::NodeChange;
@@ -86,10 +88,12 @@ impl<'a> World<'a> {
         let cluster = &mut observed.cluster;
         (cluster.annotations_mut()).insert(labels::APPROVED_REMOVALS.to_owned(), approved);
         (cluster.spec.paused, cluster.spec.remediation) = (false, None);
-        cluster.spec.backup = None;
-        if let Some(strategy) = &mut cluster.spec.rollout {
-            strategy.wait_for_workloads = None;
-        }
+        cluster.spec.backup.get_or_insert_default().interval = std::time::Duration::ZERO.into();
+        cluster
+            .spec
+            .rollout
+            .get_or_insert_default()
+            .wait_for_workloads = Some(std::time::Duration::ZERO.into());
         cluster.annotations_mut().remove(labels::PAUSED);
         cluster.annotations_mut().remove(labels::RESTART);
         let staged = observed
@@ -342,6 +346,11 @@ impl<'a> World<'a> {
                     (status.has_configuration, status.applied_commit) = (Some(false), None);
                 }
                 self.events.push((machine, Event::Removed));
+            }
+            Action::RequestBackup(mut backup) => {
+                backup.status.get_or_insert_default().phase = Some(OperationPhase::Succeeded);
+                backup.metadata.creation_timestamp = Some(Time(Timestamp::MAX));
+                self.observed.backups = vec![*backup];
             }
             // The other actions concern Secrets, Pods and operations, none of which delays this rollout.
             _ => return false,

@@ -21,7 +21,7 @@ pub(super) async fn give(
 ) -> Result<(KubernetesCluster, &'static str, String), RequestError> {
     fields.confirm(name)?;
     let cluster = api.get(name).await?;
-    let pending = Pending::of(&cluster)?;
+    let pending = Pending::of(&cluster, false)?;
     if fields.field("shown") != shown(&pending.confirmation(name, false)) {
         return Err(Error::Refused(
             "nothing was approved: another change waits by now; confirm again".to_owned(),

@@ -101,11 +101,7 @@ impl WebUi {
         let listed = cache.wait_for(|cache| cache.snapshot.is_some()).await;
         listed
             .ok()
-            .and_then(|cache| {
-                let mut snapshot = cache.snapshot.clone()?;
-                snapshot.server.has_local_backups = cache.server.has_local_backups;
-                Some(snapshot)
-            })
+            .and_then(|cache| cache.snapshot.clone())
             .unwrap_or_default()
     }
 

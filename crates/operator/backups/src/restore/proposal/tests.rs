@@ -210,12 +210,7 @@ fn a_plan_names_an_awaited_approval_and_a_rotation_that_it_undoes() {
     use crate::restore::plan::{Action, Observed, plan};
     for (host, ca, token, expected) in [
         ("off", "same", "old", "needs `nico approve home`"),
-        (
-            "empty",
-            "same",
-            "new",
-            "Run `nico rotate-token` afterwards.",
-        ),
+        ("empty", "same", "new", "NICO has rotated it."),
         ("empty", "same", "old", "Volumes are not restored."),
         ("empty", "other", "new", "Volumes are not restored."),
     ] {

@@ -265,10 +265,10 @@ pub(crate) fn with_metadata(
         owner_references: owner(cluster).map(|owner| vec![owner]),
         ..configuration.metadata
     };
-    if cluster.spec.reboot_after_lockout {
+    if cluster.spec.reboot_after_lockout == Some(false) {
         configuration
             .annotations_mut()
-            .insert(labels::REBOOT_AFTER_LOCKOUT.to_owned(), "true".to_owned());
+            .insert(labels::REBOOT_AFTER_LOCKOUT.to_owned(), "false".to_owned());
     }
     if cluster.spec.adopted {
         let annotations = configuration.annotations_mut();

@@ -103,7 +103,7 @@ impl<'a> Unproven<'a> {
     /// If NICO waits for workloads, a worker proves nothing until the rollout has ended: later drains move the Pods to it.
     fn has_passed_for(&self, role: Role) -> bool {
         let cluster = &self.inventory.observed.cluster;
-        let awaits_workloads = cluster.spec.rollout().wait_for_workloads.is_some();
+        let awaits_workloads = cluster.spec.rollout().workload_timeout().is_some();
         let configurations = self.inventory.observed.configurations.values();
         let nodes = Vec::from_iter(configurations.filter(|it| has_run(it)));
         let has_passed = |node: &&NixosConfiguration| {

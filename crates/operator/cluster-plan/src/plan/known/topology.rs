@@ -77,6 +77,23 @@ impl Topology {
             list(&self.workers),
         )
     }
+
+    /// Whether this topology, which has no startup taint, gets it by default. A cluster that runs without the taint
+    /// gets it when its `cluster.nix` changes anyway, as it does before a machine joins. So the default starts no rollout.
+    pub(crate) fn gets_taint_by_default<'a>(
+        &self,
+        delivered: impl Iterator<Item = &'a NixosConfigurationSpec>,
+    ) -> bool {
+        let files = delivered.flat_map(|it| &it.additional_files);
+        let texts = files
+            .filter(|it| it.path == CLUSTER_NIX)
+            .flat_map(|it| &it.inline);
+        let (texts, own) = (Vec::from_iter(texts), self.to_nix());
+        texts
+            .iter()
+            .any(|it| without_members(it).contains(labels::UNINITIALIZED))
+            || texts.iter().all(|it| without_join(it) != own)
+    }
 }
 
 /// Adds the join target to a `cluster.nix`. A machine that starts with an empty disk joins `server`,

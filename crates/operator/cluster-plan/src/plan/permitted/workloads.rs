@@ -48,7 +48,7 @@ pub(crate) struct Shortage<'a> {
 
 /// The time that a workload gets to recover; `None` if NICO does not wait for workloads.
 pub(crate) fn timeout(input: &RolloutInput<'_>) -> Option<Duration> {
-    input.strategy.wait_for_workloads.map(Into::into)
+    input.strategy.workload_timeout()
 }
 
 /// Whether a Pod may still become ready. One that has been unready for the whole timeout is broken.

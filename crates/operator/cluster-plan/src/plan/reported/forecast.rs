@@ -67,7 +67,7 @@ pub fn of<'a>(
     let nodes = nodes
         .into_iter()
         .filter(|it| !is_one_drained || it.drain.is_some());
-    let keeps_last = strategy.wait_for_workloads.is_some();
+    let keeps_last = strategy.workload_timeout().is_some();
     Vec::from_iter(nodes.flat_map(|node| of_node(pods, &node.name, keeps_last)))
 }
 

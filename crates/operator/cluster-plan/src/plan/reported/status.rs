@@ -173,25 +173,21 @@ pub fn of(
     status.last_backup = backups::last(observed);
     status.restore =
         (observed.restore.as_ref()).map(|it| restore::progress(&assessment.members, it));
-    match backups::condition(observed, now) {
-        Some((reason, message)) => {
-            let truth = match reason {
-                Reason::NoBackupYet => ConditionStatus::Unknown,
-                _ => (reason == Reason::BackupSucceeded).into(),
-            };
-            let (conditions, generation) = (&mut status.conditions, status.observed_generation);
-            condition::set(
-                conditions,
-                kind::BACKED_UP,
-                truth,
-                reason,
-                message,
-                generation,
-                now,
-            );
-        }
-        None => condition::remove(&mut status.conditions, kind::BACKED_UP),
-    }
+    let (reason, message) = backups::condition(observed, now);
+    let truth = match reason {
+        Reason::NoBackupYet => ConditionStatus::Unknown,
+        _ => (reason == Reason::BackupSucceeded).into(),
+    };
+    let (conditions, generation) = (&mut status.conditions, status.observed_generation);
+    condition::set(
+        conditions,
+        kind::BACKED_UP,
+        truth,
+        reason,
+        message,
+        generation,
+        now,
+    );
     status
 }
 

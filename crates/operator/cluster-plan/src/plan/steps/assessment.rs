@@ -331,12 +331,18 @@ fn topology_of(observed: &Observed, selection: &Selection) -> Topology {
             .map(|name| topology::MachineEntry::new(name, &observed.machines[name]))
             .collect()
     };
-    Topology {
+    let untainted = Topology {
         cluster: observed.name(),
-        startup_taint: observed.cluster.spec.startup_taint,
+        startup_taint: false,
         endpoint: observed.cluster.spec.control_plane_endpoint.clone(),
         control_plane: members(&selection.control_plane.members),
         workers: members(&selection.workers.members),
+    };
+    let delivered = observed.configurations.values().map(|it| &it.spec);
+    Topology {
+        startup_taint: (observed.cluster.spec.startup_taint)
+            .unwrap_or_else(|| untainted.gets_taint_by_default(delivered)),
+        ..untainted
     }
 }
 

@@ -5,7 +5,6 @@
 use std::cmp::Ordering;
 use std::time::Duration;
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::duration::has_elapsed;
@@ -18,8 +17,9 @@ use crate::action::Action;
 use crate::observed::Observed;
 
 use super::rollout::RolloutPlan;
-use crate::plan::known::history::last_status;
 use crate::plan::permitted::blocker::Blocker;
+
+const NOT_YET: &str = "etcd has not been backed up yet";
 
 const MIN_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -29,7 +29,7 @@ const URGENT_RETRY: Duration = Duration::from_secs(30);
 
 /// The time between scheduled backups; `None` if there is no schedule.
 fn interval(observed: &Observed) -> Option<Duration> {
-    let interval = Duration::from(observed.cluster.spec.backup.as_ref()?.interval);
+    let interval = Duration::from(observed.cluster.spec.backup().interval);
     (!interval.is_zero()).then(|| interval.max(MIN_INTERVAL))
 }
 
@@ -69,13 +69,28 @@ fn cause(failure: &EtcdBackup) -> String {
     )
 }
 
-/// What a change waits for if it needs a backup that was started at `since` or later; `None` if it need not wait.
+/// Like [`missing`], for a step of the rollout. After a failure, a user can let that rollout go on without a backup.
 pub(crate) fn awaited(observed: &Observed, change: Trigger, since: Timestamp) -> Option<String> {
-    observed.cluster.spec.backup.as_ref()?;
-    missing(observed, change, since)
+    let cluster = &observed.cluster;
+    let waiver = cluster.annotations().get(labels::SKIP_BACKUP);
+    if waiver.is_some() && waiver == cluster.backup_waiver().as_ref() {
+        return None;
+    }
+    missing(observed, change, since).map(|it| with_way_out(observed, it, "approve --skip-backup"))
 }
 
-/// Like [`awaited`], even if the spec asks for no backups.
+/// Adds the command that goes on without a backup, if the last one has failed.
+pub(super) fn with_way_out(observed: &Observed, message: String, verb: &str) -> String {
+    match last_failure(observed) {
+        Some(_) => format!(
+            "{message}; to go on without it, run {}",
+            observed.cluster.command(verb)
+        ),
+        None => message,
+    }
+}
+
+/// What a change waits for if it needs a backup that was started at `since` or later; `None` if it need not wait.
 pub(super) fn missing(observed: &Observed, change: Trigger, since: Timestamp) -> Option<String> {
     let is_recent = |it: &&EtcdBackup| match it.time().as_second().cmp(&since.as_second()) {
         // Times in a status have whole seconds, so any other backup may have started before the change.
@@ -117,8 +132,17 @@ pub(super) fn request(observed: &Observed, trigger: Trigger, now: Timestamp) -> 
     let may_start = observed.backups.iter().all(EtcdBackup::is_finished)
         && observed.restore.is_none()
         && failed_at.is_none_or(|it| has_elapsed(it.0, delay, now));
-    let backup = EtcdBackup::request(&observed.cluster, trigger, now);
-    may_start.then(|| Action::RequestBackup(Box::new(backup)))
+    // A name has whole seconds, and another backup may have begun in this one.
+    let times = (0..).map(|seconds| now + Duration::from_secs(seconds));
+    let mut requests = times.map(|time| EtcdBackup::request(&observed.cluster, trigger, time));
+    let is_new = |new: &EtcdBackup| {
+        observed
+            .backups
+            .iter()
+            .all(|it| it.metadata.name != new.metadata.name)
+    };
+    let backup = may_start.then(|| requests.find(is_new))??;
+    Some(Action::RequestBackup(Box::new(backup)))
 }
 
 /// The backup that a running cluster needs now.
@@ -136,7 +160,9 @@ pub(crate) fn due(observed: &Observed, rollout: &RolloutPlan, now: Timestamp) ->
 
 /// The backup that the schedule asks for now.
 pub(super) fn scheduled(observed: &Observed, now: Timestamp) -> Option<Action> {
-    let interval = interval(observed).filter(|_| last_status(observed).revision.is_some())?;
+    let status = observed.cluster.status.as_ref()?;
+    let interval =
+        interval(observed).filter(|_| status.revision.is_some() && status.etcd.is_some())?;
     let is_due = last_good(observed).is_none_or(|it| has_elapsed(it.time(), interval, now));
     request(observed, Trigger::Schedule, now).filter(|_| is_due)
 }
@@ -154,38 +180,42 @@ pub(super) fn before_deletion(observed: &Observed) -> Option<String> {
 
 /// The value of `status.lastBackup`.
 pub(crate) fn last(observed: &Observed) -> Option<LastBackup> {
-    last_own(observed).map(|it| LastBackup {
-        name: it.name_any(),
-        time: Time(it.time()),
-        size: it.status.as_ref().and_then(|it| it.size).unwrap_or(0),
-    })
+    last_own(observed).map(LastBackup::from)
 }
 
-/// The reason and the message of the condition `BackedUp`; `None` if the spec asks for no backups.
-pub(crate) fn condition(observed: &Observed, now: Timestamp) -> Option<(Reason, String)> {
-    observed.cluster.spec.backup.as_ref()?;
+/// The reason and the message of the condition `BackedUp`.
+pub(crate) fn condition(observed: &Observed, now: Timestamp) -> (Reason, String) {
+    let mut status = observed.cluster.status.iter();
+    if status.any(|it| it.revision.is_some() && it.distribution.is_some() && it.etcd.is_none())
+        && last_own(observed).is_none()
+    {
+        return match interval(observed) {
+            Some(_) => (
+                Reason::NoEtcd,
+                "the cluster has no backups: NICO finds no etcd, and cannot back up another datastore".to_owned(),
+            ),
+            None => (Reason::NoBackupYet, NOT_YET.to_owned()),
+        };
+    }
     if let Some(failure) = last_failure(observed) {
-        return Some((Reason::BackupFailed, cause(failure)));
+        return (Reason::BackupFailed, cause(failure));
     }
     let good = last_good(observed);
     // A request that nothing takes up must not pass for the first backup.
     let since = good.or(observed.backups.first()).map(EtcdBackup::time);
     let late = since.zip(interval(observed));
     let late = late.filter(|(since, interval)| has_elapsed(*since, *interval * 2, now));
-    Some(match (late, last_own(observed)) {
+    match (late, last(observed)) {
         (Some((since, _)), _) => (
             Reason::BackupOverdue,
             format!("no backup has succeeded since {since:.0}"),
         ),
         (None, Some(good)) => (
             Reason::BackupSucceeded,
-            format!("the last backup is {}", good.name_any()),
+            format!("the last backup is {}, {}", good.name, good.places()),
         ),
-        (None, None) => (
-            Reason::NoBackupYet,
-            "etcd has not been backed up yet".to_owned(),
-        ),
-    })
+        (None, None) => (Reason::NoBackupYet, NOT_YET.to_owned()),
+    }
 }
 
 #[cfg(test)]

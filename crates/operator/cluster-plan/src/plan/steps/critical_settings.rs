@@ -49,12 +49,7 @@ pub(super) fn blocker(
             cluster.command("approve")
         )));
     };
-    let mut message = backups::missing(observed, Trigger::Upgrade, since.max(approved_at))?;
-    if backups::last_failure(observed).is_some() {
-        message += &format!(
-            "; to go on without it, run {}",
-            cluster.command("approve --skip-backup")
-        );
-    }
+    let message = backups::missing(observed, Trigger::Upgrade, since.max(approved_at))?;
+    let message = backups::with_way_out(observed, message, "approve --skip-backup");
     (!approval.skip_backup).then_some(Blocker::BackupFirst(message))
 }

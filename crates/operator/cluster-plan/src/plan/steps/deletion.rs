@@ -130,25 +130,20 @@ pub(crate) fn is_conditional(observed: &Observed) -> bool {
 /// What the deletion waits for before it resets a host.
 fn before_first_reset(observed: &Observed, now: Timestamp) -> Option<Deletion> {
     let is_conditional = is_conditional(observed);
-    let wants_backup = observed.cluster.spec.backup.is_some();
     if is_conditional && let Some(cause) = volumes_at_stake(observed) {
         return Some(Deletion::not_confirmed(vec![], cause));
     }
-    if !(is_conditional || wants_backup && would_begin_reset(observed) && has_served(observed)) {
+    if !(is_conditional || (would_begin_reset(observed) && has_served(observed))) {
         return None;
     }
     let message = backups::before_deletion(observed)?;
     let request = Vec::from_iter(backups::request(observed, Trigger::Deletion, now));
     Some(match backups::last_failure(observed) {
-        None => Deletion::new(request, message),
-        Some(_) if wants_backup => {
-            let name = observed.name();
-            Deletion::new(
-                request,
-                format!("{message}; to go on without it, run `nico delete {name} --skip-backup`"),
-            )
-        }
-        Some(_) => Deletion::not_confirmed(request, message),
+        Some(_) if is_conditional => Deletion::not_confirmed(request, message),
+        _ => Deletion::new(
+            request,
+            backups::with_way_out(observed, message, "delete --skip-backup"),
+        ),
     })
 }
 
@@ -385,6 +380,8 @@ mod tests {
                 deleted(world)
             };
             assert_eq!(deleted(&mut world), before);
+            assert_eq!(confirm(&mut world, &uid), ["back up"]);
+            world.back_up();
             assert_eq!(confirm(&mut world, &uid), ["remove w-01"]);
             world.start_removal("w-01");
             assert_eq!(confirm(&mut world, "the UID of an earlier cluster"), during);

@@ -108,6 +108,7 @@ fn adopted() -> World {
     world.apply_all();
     world.step();
     assert_eq!(ready(&world).0, "AllReady");
+    world.back_up();
     world
 }
 

@@ -91,6 +91,7 @@ fn a_control_plane_node_leaves_for_its_new_name_unless_it_is_the_only_one() {
     ] {
         let mut world = with_new_name(control_plane, "cp-01", "SHA256:cp-01");
         world.approve(&["cp-01"]);
+        world.back_up();
         // The remaining machines already run the new `cluster.nix`.
         let desired = assess(&Inventory::of(&world.observed), at(1000)).desired;
         for (machine, configuration) in desired {

@@ -30,7 +30,7 @@ pub(crate) fn of_eviction(world: &World, number: usize, pod: &Pod) -> Result<(),
     };
     let mut others =
         (workloads.pods.iter()).filter(|it| it.application == index && !std::ptr::eq(*it, pod));
-    match cluster.object.spec.rollout().wait_for_workloads.is_some() && others.any(could_serve) {
+    match cluster.object.spec.rollout().workload_timeout().is_some() && others.any(could_serve) {
         true => Err(format!(
             "the last ready replica is evicted, although another could serve: {pod:?}"
         )),

@@ -25,7 +25,17 @@ const RESTART: Event = Event::Upkeep(0, Upkeep::Restart { reboot: true });
 
 /// Begins a change in a cluster with one worker, and stops the operator right after an action.
 fn world_at(change: Event, action: &str) -> World {
-    let mut world = world_after(&Setup::one_cluster(K3s, 1, 1), &[run(3, 30), change]);
+    let mut world = World::new(&Setup::one_cluster(K3s, 1, 1));
+    // The stored objects predate these defaults. Their spec takes the place of this one, and then must start no rollout.
+    let spec = &mut world.clusters[0].object.spec;
+    (spec.startup_taint, spec.reboot_after_lockout) = (Some(false), Some(false));
+    spec.backup.get_or_insert_default().interval = std::time::Duration::ZERO.into();
+    spec.rollout.get_or_insert_default().wait_for_workloads =
+        Some(std::time::Duration::ZERO.into());
+    world.converge().unwrap();
+    for event in [run(3, 30), change] {
+        world.apply_event(&event).unwrap();
+    }
     for _ in 0..400 {
         while world.operate(0).unwrap() {
             if world
@@ -164,13 +174,15 @@ fn the_objects_of_42ea0160_continue_in_any_phase_without_another_activation() {
         let mut world = world_at(change, action);
         world.now = world.now.max(old["now"].as_i64().unwrap());
         world.operations = from_value(old["operations"].take()).unwrap();
+        let log = world.recent_log();
         let cluster = &mut world.clusters[0];
         cluster.object = from_value(old["cluster"].take()).unwrap();
         cluster.configurations = from_value(old["configurations"].take()).unwrap();
         for (name, node) in &cluster.nodes {
             assert_eq!(
                 node.drain.as_ref().map(|it| &*it.attempt),
-                old["drains"][name.as_str()].as_str()
+                old["drains"][name.as_str()].as_str(),
+                "{phase}\n{log}"
             );
         }
         carry_on(&mut world, &[]);
@@ -185,7 +197,7 @@ fn the_objects_of_42ea0160_continue_in_any_phase_without_another_activation() {
         assert_eq!(
             commit_in_service(&world),
             u32::from(!is_restart && !phase.starts_with("undo")),
-            "{phase}"
+            "{phase}\n{log}"
         );
     }
 }

@@ -9,7 +9,7 @@ fn is_out_of_service(node: &NodeObject) -> bool {
     node.settings
         .taints
         .iter()
-        .any(|it| it.key != CONTROL_PLANE)
+        .any(|it| it.key != CONTROL_PLANE && it.key != nico_api::labels::UNINITIALIZED)
 }
 
 /// Plays events in a cluster with three workers and a spare, and then 35 minutes in which the operator keeps crashing.

@@ -17,7 +17,6 @@ impl World {
             spec.as_object_mut().unwrap().extend(defaults.clone());
             spec["rollout"]["reboot"] = json!("IfNeeded");
             spec["rollout"]["harmlessChanges"] = json!({});
-            spec["rollout"]["waitForWorkloads"] = json!("10m");
             cluster.object.spec = from_value(spec).unwrap();
         }
     }

@@ -33,9 +33,7 @@ fn notice(subject: &Subject<'_>, lane: &Lane<'_>) -> Option<Notice> {
         None if configuration.reboots_after_lockout() => {
             format!("The host should reboot into its previous system. If it stays away, {cycle}.")
         }
-        None => format!(
-            "To start its previous system, {cycle}. With `rebootAfterLockout`, a host reboots by itself."
-        ),
+        None => format!("To start its previous system, {cycle}."),
     };
     Some(Notice {
         level: Level::Error,

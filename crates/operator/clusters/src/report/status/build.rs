@@ -3,6 +3,7 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
+use nico_api::etcd_backup::LastBackup;
 use nico_api::explanation::Explanation;
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, Phase, conditions as kind};
 use nico_api::reason::ClusterReason;
@@ -85,9 +86,7 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster, now: Timestamp) 
             inputs.ineffective_settings([&control_plane, &data_plane]),
         ]
         .concat(),
-        has_only_local_backups: snapshot.server.has_local_backups
-            && status.revision.is_some()
-            && cluster.spec.backup.iter().all(|it| it.storage.s3.is_none()),
+        has_only_local_backups: status.last_backup.iter().any(LastBackup::is_only_local),
         own_host: None,
         leaving: inputs.leaving(&shown),
         control_plane,

@@ -7,7 +7,7 @@ use nico_api::git_sync::Summary;
 use nico_api::kubernetes_cluster::Change;
 use nico_terminal::tree::{Branch, Line, Span, Tone, list, set};
 
-use crate::report::backups::ONLY_LOCAL;
+use crate::report::backups::caveats;
 use crate::report::status::{ClusterReport, MachineReport, StatusReport};
 
 use super::explanation::{ends_with_cause, of_explanations};
@@ -71,11 +71,8 @@ fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
     let mut notes = Vec::from_iter(is_busy.then(|| Span::new(Tone::Plain, &explanation.activity)));
     let warnings = cluster.warnings.iter();
     notes.extend(warnings.map(|it| Span::new(Tone::Busy, format!("warning: {it}"))));
-    notes.extend(
-        cluster
-            .has_only_local_backups
-            .then(|| Span::new(Tone::Faint, ONLY_LOCAL)),
-    );
+    let caveats = cluster.last_backup.iter().flat_map(caveats);
+    notes.extend(caveats.map(|it| Span::new(Tone::Faint, it)));
     notes.extend(
         cluster
             .own_host
@@ -158,6 +155,17 @@ fn distribution(cluster: &ClusterReport, now: Timestamp) -> Option<String> {
     }
     if let Some(backup) = &cluster.last_backup {
         text += &format!(", backed up {} ago", age(backup.time.0, now));
+        let bucket = backup
+            .location
+            .as_ref()
+            .and_then(|it| it.strip_prefix("s3://")?.split('/').next());
+        match bucket {
+            Some(bucket) => text += &format!(" to s3://{bucket}"),
+            None if !backup.copies.is_empty() => {
+                text += &format!(" to {}", backup.copies.join(", "));
+            }
+            None => {}
+        }
     }
     Some(text)
 }

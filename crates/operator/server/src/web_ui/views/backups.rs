@@ -3,7 +3,7 @@
 use kube::ResourceExt;
 use maud::{Markup, html};
 use nico_api::EtcdBackup;
-use nico_clusters::report::backups::{TITLES, cells};
+use nico_clusters::report::backups::{TITLES, caveats, cells};
 use nico_clusters::report::text::sentence;
 
 use super::super::components::{Text, button, card, empty, state, table};
@@ -40,8 +40,10 @@ impl Cluster<'_> {
     fn backup_advice(&self) -> Markup {
         html! {
             p.meta { span {
-                @if self.object.spec.backup.is_none() { "For scheduled backups, add " code { "backup: {}" } " to the cluster's spec. " }
-                @if self.report.has_only_local_backups { b { "All backups are on the NICO server's disk. " } "To keep them elsewhere, add " code { "backup.s3" } " to the spec. " }
+                @if let Some(last) = &self.report.last_backup {
+                    "The last backup is " (Text(&last.places())) ". "
+                    @for caveat in caveats(last) { b { (sentence(caveat)) ". " } }
+                }
                 "A backup has no volumes. To restore the last one, run " code { "nico etcd restore " (Text(&self.report.name)) } "."
             } }
         }

@@ -218,7 +218,7 @@ impl Cluster<'_> {
 
     pub(in super::super) fn confirm_approval(&self) -> View {
         let confirmation =
-            Pending::of(self.object).map(|it| it.confirmation(&self.report.name, false));
+            Pending::of(self.object, false).map(|it| it.confirmation(&self.report.name, false));
         let consequences = confirmation.as_ref().map(|it| {
             html! {
                 p { (Text(&it.heading)) }

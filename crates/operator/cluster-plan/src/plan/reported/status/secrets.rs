@@ -73,7 +73,8 @@ impl Report<'_> {
         let rotate_key = "replace NICO's SSH key with `nico machines rotate-key`";
         let (reason, message) = if self.observed.secrets.is_token_restored {
             let message = format!(
-                "a restore has made an earlier join token valid again; replace it with {rotate_token}"
+                "a restore has made an earlier join token valid again; NICO rotates it once the cluster is Ready, unless \
+                 its Secret is in Git, which needs {rotate_token}"
             );
             (Reason::JoinTokenRestored, message)
         } else if !cluster.spec.unsafe_secrets_in_nix_store.is_empty() {

@@ -17,6 +17,7 @@ fn world(backups: &[(OperationPhase, i64)]) -> World {
         .applied()
         .with_secrets();
     world.step();
+    world.observed.cluster.status.as_mut().unwrap().etcd = Some(Default::default());
     let policy = world.observed.cluster.spec.backup.get_or_insert_default();
     policy.interval = Duration::from_secs(100).into();
     for (phase, age) in backups {
@@ -92,12 +93,54 @@ fn a_deletion_waits_for_a_backup_that_started_after_it() {
     let mut world = deleted(&[(Failed, 5)]);
     let (_, message) = condition_of(&world, "Ready");
     assert!(
-        message.ends_with("no space; to go on without it, run `nico delete home --skip-backup`"),
+        message.ends_with("no space; to go on without it, run `nico delete --skip-backup home`"),
         "{message}"
     );
     let annotations = world.observed.cluster.annotations_mut();
     annotations.insert(labels::SKIP_BACKUP.to_owned(), "true".to_owned());
     assert_eq!(actions(&world), ["remove w-01"]);
+}
+
+#[test]
+fn a_user_lets_one_rollout_go_on_without_its_backup() {
+    let mut observed = world(&[(Failed, 5)]).observed;
+    let start = |observed: &mut Observed, time| {
+        let status = observed.cluster.status.as_mut().unwrap();
+        status.rollout.get_or_insert_default().started_at = Some(Time(at(time)));
+        awaited(observed, Trigger::Upgrade, at(time))
+    };
+    let message = start(&mut observed, NOW - 10).unwrap();
+    assert!(
+        message.ends_with("run `nico approve --skip-backup home`"),
+        "{message}"
+    );
+    let waiver = observed.cluster.backup_waiver().unwrap();
+    observed
+        .cluster
+        .annotations_mut()
+        .insert(labels::SKIP_BACKUP.to_owned(), waiver);
+    assert_eq!(start(&mut observed, NOW - 10), None);
+    assert!(start(&mut observed, NOW).is_some());
+    observed.cluster.metadata.deletion_timestamp = Some(Time(at(NOW)));
+    assert!(before_deletion(&observed).is_some());
+}
+
+#[test]
+fn a_cluster_without_etcd_is_reported_until_its_schedule_is_switched_off() {
+    let mut world = world(&[]);
+    let status = world.observed.cluster.status.as_mut().unwrap();
+    (status.distribution, status.etcd) = (Some("k3s".to_owned()), None);
+    assert_eq!(scheduled(&world.observed, at(NOW)), None);
+    assert_eq!(condition(&world.observed, at(NOW)).0, Reason::NoEtcd);
+    world
+        .observed
+        .cluster
+        .spec
+        .backup
+        .as_mut()
+        .unwrap()
+        .interval = Duration::ZERO.into();
+    assert_eq!(condition(&world.observed, at(NOW)).0, Reason::NoBackupYet);
 }
 
 #[test]

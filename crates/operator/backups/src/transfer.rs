@@ -11,7 +11,7 @@ use nico_process::{Redactor, tail};
 use nico_runtime::files::PARTIAL;
 use nico_ssh::{Session, quote};
 use tokio::fs;
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 const TIMEOUT: Duration = Duration::from_hours(2);
 /// The time for which a host may leave a ping unanswered.
@@ -98,7 +98,8 @@ pub async fn copy(from: (Host<'_>, &Path), to: (Host<'_>, &Path)) -> io::Result<
 }
 
 impl Host<'_> {
-    async fn size(self, path: &Path) -> io::Result<Option<u64>> {
+    /// Returns the size of a file; `None` if it does not exist.
+    pub(crate) async fn size(self, path: &Path) -> io::Result<Option<u64>> {
         match self {
             Self::Local => Ok(fs::metadata(path).await.ok().map(|it| it.len())),
             Self::Remote(session) => {
@@ -131,7 +132,7 @@ impl Host<'_> {
         self,
         path: &Path,
         size: u64,
-        mut input: impl AsyncRead + Send + Unpin,
+        input: impl AsyncRead + Send + Unpin,
     ) -> io::Result<()> {
         let (directory, partial) = (
             path.with_file_name(""),
@@ -150,7 +151,7 @@ impl Host<'_> {
                 .mode(0o600)
                 .open(&partial)
                 .await?;
-            if tokio::io::copy(&mut input, &mut file).await? != size {
+            if tokio::io::copy(&mut input.take(size + 1), &mut file).await? != size {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
             file.sync_all().await?;

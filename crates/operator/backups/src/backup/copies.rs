@@ -1,0 +1,249 @@
+//! Keeps copies of a cluster's newest backups on its nodes, and fetches those that the operator's directory lacks.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use futures::future::join_all;
+use kube::ResourceExt;
+use kube::api::ListParams;
+use nico_api::{EtcdBackup, KubernetesCluster, Machine};
+use nico_ssh::{Session, quote};
+
+use super::holders::{self, Part};
+use super::retention;
+use crate::environment::Environment;
+use crate::error::Error;
+use crate::storage::{self, BACKUP, RECORD, Record, Repository};
+use crate::transfer::{self, Host};
+
+/// The directory on the nodes. It has the backups as the operator's own directory has them.
+pub const DIRECTORY: &str = "/var/lib/nico/copies";
+
+/// The nodes that matter to the copies of one cluster.
+pub(super) struct Copies<'a> {
+    repository: &'a Repository,
+    local: &'a Path,
+    remote: PathBuf,
+    nodes: Vec<Node>,
+    /// The machines that did not respond.
+    silent: Vec<String>,
+    /// The errors so far, each with its machine.
+    problems: Vec<String>,
+}
+
+struct Node {
+    name: String,
+    part: Part,
+    session: Session,
+    /// The names of the backups on its disk.
+    backups: BTreeSet<String>,
+}
+
+impl<'a> Copies<'a> {
+    /// Asks the nodes for their copies; `None` if the repository is a bucket, which needs none.
+    pub(super) async fn survey(
+        environment: &Environment,
+        cluster: &KubernetesCluster,
+        repository: &'a Repository,
+        backups: &[EtcdBackup],
+    ) -> Result<Option<Self>, Error> {
+        let Some(local) = repository.directory() else {
+            return Ok(None);
+        };
+        let namespace = cluster.namespace().unwrap_or_default();
+        let remote = Path::new(DIRECTORY)
+            .join(&namespace)
+            .join(cluster.name_any());
+        let machines: Vec<Machine> = environment.list(&namespace, &ListParams::default()).await?;
+        let parts = holders::parts(cluster, &machines, backups, repository.is_durable());
+        let list = &format!("[ ! -d {0} ] || ls {0}", quote(&remote.to_string_lossy()));
+        let asked = parts.iter().map(|(machine, part)| async move {
+            let session = Box::pin(environment.hosts.connect(machine, !backups.is_empty())).await?;
+            let files = transfer::run(&session, list)
+                .await
+                .map_err(|it| it.to_string())?;
+            Ok::<_, String>(Node {
+                name: machine.name_any(),
+                part: *part,
+                backups: storage::complete(files.lines().filter(|it| is_plain(it))),
+                session,
+            })
+        });
+        let (mut nodes, mut silent, mut problems) = (vec![], vec![], vec![]);
+        for (node, (machine, _)) in join_all(asked).await.into_iter().zip(&parts) {
+            match node {
+                Ok(node) => nodes.push(node),
+                Err(cause) => {
+                    problems.push(format!("{}: {cause}", machine.name_any()));
+                    silent.push(machine.name_any());
+                }
+            }
+        }
+        Ok(Some(Self {
+            repository,
+            local,
+            remote,
+            nodes,
+            silent,
+            problems,
+        }))
+    }
+
+    /// Fetches the backups that the directory lacks.
+    pub(super) async fn fetch(&mut self, backups: &[EtcdBackup]) -> Result<(), Error> {
+        let (mut stored, mut problems) = (self.repository.names().await?, vec![]);
+        for node in &self.nodes {
+            for name in &(&node.backups - &stored) {
+                let has_hash = |it: &&EtcdBackup| it.status.iter().any(|it| it.sha256.is_some());
+                let known = backups
+                    .iter()
+                    .filter(has_hash)
+                    .find(|it| it.name_any() == *name);
+                if known.is_none() && !node.part.is_trusted {
+                    continue;
+                }
+                match self.fetch_from(node, name, known).await {
+                    Ok(()) => drop(stored.insert(name.clone())),
+                    Err(error) => {
+                        self.repository.delete(name).await?;
+                        problems.push(format!("{}: cannot fetch {name}: {error}", node.name));
+                    }
+                }
+            }
+        }
+        self.problems.extend(problems);
+        Ok(())
+    }
+
+    /// The record of a backup that NICO knows comes from its object, and otherwise from the node.
+    async fn fetch_from(
+        &self,
+        node: &Node,
+        name: &str,
+        known: Option<&EtcdBackup>,
+    ) -> io::Result<()> {
+        let (host, [backup, record]) = (Host::Remote(&node.session), files(name));
+        let differs = || io::Error::other("the copy differs from the backup");
+        let status = known.and_then(|it| it.status.as_ref());
+        let size = status.and_then(|it| it.size).map(i64::unsigned_abs);
+        if size.is_some() && size != host.size(&self.remote.join(&backup)).await? {
+            return Err(differs());
+        }
+        transfer::copy(
+            (host, &self.remote.join(&backup)),
+            (Host::Local, &self.local.join(&backup)),
+        )
+        .await?;
+        match known.zip(status) {
+            Some((known, status)) => {
+                let record = Record {
+                    spec: known.spec.clone(),
+                    status: status.clone(),
+                };
+                self.repository
+                    .put_record(name, &record)
+                    .await
+                    .map_err(io::Error::other)?;
+            }
+            None => {
+                transfer::copy(
+                    (host, &self.remote.join(&record)),
+                    (Host::Local, &self.local.join(&record)),
+                )
+                .await?;
+            }
+        }
+        let record = self
+            .repository
+            .record(name)
+            .await
+            .map_err(io::Error::other)?;
+        match record.and_then(|it| it.status.sha256) {
+            Some(hash)
+                if hash
+                    != self
+                        .repository
+                        .sha256(name)
+                        .await
+                        .map_err(io::Error::other)? =>
+            {
+                Err(differs())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Gives each holder the backups that it should have, and then deletes its older ones. A file that is not among
+    /// `backups` stays, because it may be the last copy of a backup that NICO has forgotten.
+    pub(super) async fn spread(&mut self, backups: &[EtcdBackup], keep: i32) -> Result<(), Error> {
+        let (stored, (kept, dropped)) = (
+            self.repository.names().await?,
+            retention::on_nodes(backups, keep),
+        );
+        let (local, remote, stored, kept, dropped) =
+            (self.local, &self.remote, &stored, &kept, &dropped);
+        let updates = self.nodes.iter_mut().map(|node| async move {
+            let update = async {
+                for name in kept
+                    .iter()
+                    .filter(|it| node.part.is_holder && stored.contains(*it))
+                {
+                    if node.backups.contains(name) {
+                        continue;
+                    }
+                    for file in files(name) {
+                        let target = (Host::Remote(&node.session), &*remote.join(&file));
+                        transfer::copy((Host::Local, &local.join(&file)), target).await?;
+                    }
+                    node.backups.insert(name.clone());
+                }
+                for name in dropped {
+                    if node.backups.contains(name) {
+                        let paths = files(name).map(|it| quote(&remote.join(it).to_string_lossy()));
+                        transfer::run(&node.session, &format!("rm -f {}", paths.join(" "))).await?;
+                        node.backups.remove(name);
+                    }
+                }
+                io::Result::Ok(())
+            };
+            let error = update.await.err()?;
+            Some(format!("{}: {error}", node.name))
+        });
+        let problems = join_all(updates).await;
+        self.problems.extend(problems.into_iter().flatten());
+        Ok(())
+    }
+
+    /// The value of a backup's `status.copies`. A machine that does not respond has what it had.
+    pub(super) fn of(&self, backup: &EtcdBackup) -> Vec<String> {
+        let name = backup.name_any();
+        let seen = self
+            .nodes
+            .iter()
+            .filter(|it| it.backups.contains(&name))
+            .map(|it| &it.name);
+        let earlier = backup.status.iter().flat_map(|it| &it.copies);
+        let all = BTreeSet::from_iter(seen.chain(earlier.filter(|it| self.silent.contains(it))));
+        all.into_iter().cloned().collect()
+    }
+
+    /// Ends the sessions, and returns the problems.
+    pub(super) async fn close(self) -> Vec<String> {
+        join_all(self.nodes.into_iter().map(|it| it.session.close())).await;
+        self.problems
+    }
+}
+
+/// The files of a backup, in the order in which they have to be written.
+fn files(name: &str) -> [String; 2] {
+    [BACKUP, RECORD].map(|suffix| format!("{name}{suffix}"))
+}
+
+/// Whether a file name from a node can be that of an object, and so leads to no other directory.
+fn is_plain(file: &str) -> bool {
+    !file.starts_with('.')
+        && file
+            .bytes()
+            .all(|it| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.'))
+}
