@@ -199,6 +199,27 @@ fn a_kernel_can_follow_a_harmless_commit_at_any_moment() {
 }
 
 #[test]
+fn a_server_on_which_pods_cannot_start_keeps_its_upgraded_etcd() {
+    let mut world = world_after(
+        &Setup::one_cluster(K3s, 1, 1),
+        &[Event::Push(0, Quality::Upgrade)],
+    );
+    world.commits.last_mut().unwrap().quality = Quality::Breaks {
+        component: Component::Mounts,
+        machine: Some(0),
+        after: 0,
+    };
+    super::power::play(&mut world, &[run(120, 10)]);
+    let entry = &world.clusters[0].object.status.as_ref().unwrap().history[0];
+    assert_eq!(
+        (entry.result, entry.irreversible.as_ref().map(|it| it.cause)),
+        (HistoryResult::Failed, Some(IrreversibleCause::EtcdUpgraded)),
+        "{}",
+        world.recent_log()
+    );
+}
+
+#[test]
 fn a_server_is_rolled_back_only_until_etcd_has_been_upgraded() {
     // The upgrade breaks the API server of the first or the last server to get it.
     for (broken, expected) in [(1, None), (0, Some(IrreversibleCause::EtcdUpgraded))] {

@@ -10,6 +10,7 @@ use nico_api::kubernetes_cluster::{Change, FailurePolicy};
 use nico_api::node_change::FailedStep;
 use nico_api::node_change::health_check::Watch;
 
+use crate::plan::known::reversibility::{Occasion, can_roll_back};
 use crate::plan::permitted::suspects::{has_suspect, suspect};
 use crate::plan::permitted::{watch, workloads};
 
@@ -42,8 +43,10 @@ pub(super) fn judge(planner: &mut Planner<'_>) {
     let failure = input.failure(FailedStep::PodStart, message);
     let step = match strategy.on_failure {
         // The permit follows once a drained node has been returned to service.
-        FailurePolicy::RollBackNode => Move::RollBack(failure, None),
-        FailurePolicy::Stop => Move::RecordFailure(failure),
+        FailurePolicy::RollBackNode if can_roll_back(machine, Occasion::Later) => {
+            Move::RollBack(failure, None)
+        }
+        FailurePolicy::RollBackNode | FailurePolicy::Stop => Move::RecordFailure(failure),
     };
     planner.push(machine, step);
 }
