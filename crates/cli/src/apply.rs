@@ -40,7 +40,7 @@ pub(crate) struct Arguments {
     // `--dry-run=server` is how kubectl spells it.
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "server", value_parser = ["server"], value_name = "MODE")]
     dry_run: Option<String>,
-    /// Do not ask before disks are erased.
+    /// Do not ask before disks are erased. Without a terminal, nothing is erased unless you pass this.
     #[arg(long, short)]
     yes: bool,
     #[command(flatten)]
@@ -70,7 +70,11 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
                 "canceled; nothing was applied"
             ),
             None if is_dry_run => Screen::new().say(&warning)?,
-            None => Screen::remark(&warning),
+            None if arguments.yes => Screen::remark(&warning),
+            None => anyhow::bail!(
+                "{}\nNothing was applied. Without a terminal, confirm this with --yes.",
+                warning.trim_end()
+            ),
         }
     }
     let Management {

@@ -73,12 +73,17 @@ async fn the_disks_in_the_pushed_layout_are_listed_and_confirmed_before_they_are
     run("answer y 'nico apply -R manifests >/dev/null'")?;
     ensure!(exists()?);
 
-    // A script is not asked, and its standard output has only the applied objects.
+    // A script has to pass --yes, and its standard output has only the applied objects.
     fs::write(laptop.path("new.json"), machine("cp-02").to_string())?;
-    let applied = run(
+    let refused = run(
         "sed 's/\"cp-01\"/&,\"cp-02\"/' manifests/home/cluster.json >larger.json
-                       nico apply new.json larger.json 2>warning",
+        ! nico apply new.json larger.json 2>&1 && ! kubectl get machine cp-02",
     )?;
+    ensure!(
+        refused.contains("cp-02") && refused.contains("--yes"),
+        "{refused}"
+    );
+    let applied = run("nico apply --yes new.json larger.json 2>warning")?;
     let warning = fs::read_to_string(laptop.path("warning"))?;
     ensure!(applied == "Machine cp-02 applied\nKubernetesCluster home applied\n");
     ensure!(
