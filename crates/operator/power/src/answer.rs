@@ -130,7 +130,8 @@ impl Answer {
                 .is_some_and(|(it, device)| *it == hash(device))
             {
                 PowerTrust::Verified
-            } else if self.is_identified {
+            } else if self.is_identified && machine.spec.power.iter().any(|it| it.is_bmc()) {
+                // The ID of a plug says nothing about its cable.
                 PowerTrust::Identified
             } else {
                 PowerTrust::Unverified

@@ -231,7 +231,7 @@ pub enum PowerTrust {
     /// There is none.
     #[default]
     Unverified,
-    /// A BMC reports the host's identity, or each plug the ID that is pinned for it.
+    /// A BMC reports the host's identity.
     Identified,
     /// The host has followed a power cycle.
     Verified,

@@ -78,16 +78,42 @@ fn a_plug_that_is_off_for_a_running_host_fences_nothing_until_it_is_verified() {
     }
 }
 
+/// Like [`after`], with plugs that no user has verified.
+fn unverified_after(events: &[Event]) -> World {
+    let mut world = after(&[]);
+    for machine in world.machines.values_mut() {
+        let machine = std::sync::Arc::make_mut(machine);
+        machine
+            .metadata
+            .annotations
+            .get_or_insert_default()
+            .remove(nico_api::labels::POWER_VERIFIED);
+    }
+    play(&mut world, &[&[run(8, 15)], events].concat());
+    world
+}
+
+#[test]
+fn the_id_of_a_plug_permits_no_cut() {
+    let world = unverified_after(&[Freeze(3), run(40, 15)]);
+    assert_eq!(cuts(&world), "0000000");
+    assert!(
+        blockers(&world).contains("not verified"),
+        "{}",
+        blockers(&world)
+    );
+}
+
 #[test]
 fn a_cycle_that_the_host_does_not_follow_verifies_nothing() {
-    let world = after(&[
+    let world = unverified_after(&[
         Plug(3, Bypass(false)),
         Event::Request(3, PowerCycle),
         run(40, 15),
         Event::PowerOn(3),
         run(4, 15),
     ]);
-    assert_eq!(trust(&world, 3), PowerTrust::Identified);
+    assert_eq!(trust(&world, 3), PowerTrust::Unverified);
 }
 
 #[test]
@@ -247,7 +273,7 @@ fn a_plug_is_not_blamed_for_a_node_that_has_frozen_just_before_the_cut() {
         let rounds = (cut - lead) / 5;
         let world = after(&[Freeze(3), run(rounds, 5), Freeze(6), run(40, 5)]);
         assert!(cuts(&world).starts_with("0001"), "{}", world.recent_log());
-        assert_eq!(trust(&world, 3), PowerTrust::Identified, "{lead}");
+        assert_eq!(trust(&world, 3), PowerTrust::Verified, "{lead}");
     }
 }
 

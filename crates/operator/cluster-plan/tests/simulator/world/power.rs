@@ -50,7 +50,7 @@ pub(crate) enum PlugEvent {
     ToggleSpec,
 }
 
-/// The plugs of the hosts 4 and 5, 10 and 11 and so on have no ID. A user has verified them.
+/// The plugs of the hosts 4 and 5, 10 and 11 and so on have no ID.
 fn has_id(number: usize) -> bool {
     number % 6 < 4
 }
@@ -64,9 +64,7 @@ impl World {
         for number in 0..self.hosts.len() {
             let name = self.host_name(number);
             self.change(&name, |it| it.spec.power = Some(Box::default()));
-            if !has_id(number) {
-                self.judge(&name, Verdict::Verified);
-            }
+            self.judge(&name, Verdict::Verified);
         }
     }
 
