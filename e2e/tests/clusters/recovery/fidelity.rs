@@ -46,8 +46,10 @@ pub async fn customize(cluster: &Cluster<'_>) -> Result<()> {
         commands.push("apply --filename=probe.yaml");
     }
     if cluster.kind == Kind::Kubeadm {
+        // Without workers, NICO has removed the taint.
+        let untaint = "taint nodes cp-01 cp-02 cp-03 node-role.kubernetes.io/control-plane-";
+        commands.extend((!cluster.workers.is_empty()).then_some(untaint));
         commands.extend([
-            "taint nodes cp-01 cp-02 cp-03 node-role.kubernetes.io/control-plane-",
             "label nodes --all node.kubernetes.io/exclude-from-external-load-balancers-",
             r#"patch -n kube-system configmap kube-proxy --patch={"data":{"edited":"yes"}}"#,
             r#"patch -n kube-system configmap kubelet-config --patch={"data":{"edited":"yes"}}"#,
