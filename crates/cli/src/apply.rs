@@ -24,7 +24,7 @@ const MAX_DOWNLOAD_MIB: u64 = 64;
 ///
 /// If the manifests start a full install, the command first lists the disks that will be erased. In a terminal, it
 /// then asks for confirmation, also as a part of a pipeline. Without a terminal, as in CI, it prints the list to
-/// standard error and continues.
+/// standard error and applies nothing, unless you pass --yes.
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// A YAML or JSON file, a directory of such files, an HTTP or HTTPS URL, or `-` for standard input.
@@ -40,7 +40,7 @@ pub(crate) struct Arguments {
     // `--dry-run=server` is how kubectl spells it.
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "server", value_parser = ["server"], value_name = "MODE")]
     dry_run: Option<String>,
-    /// Do not ask before disks are erased. Without a terminal, nothing is erased unless you pass this.
+    /// Do not ask before disks are erased.
     #[arg(long, short)]
     yes: bool,
     #[command(flatten)]

@@ -185,7 +185,7 @@ async fn a_failed_bring_up_goes_on_after_a_reconcile_and_an_old_backup_changes_n
     )?;
     // Scripts for earlier releases apply the manifests themselves.
     shell(&laptop, "git -C clusters push -q -u origin main")?;
-    laptop.nico("apply clusters/manifests")?;
+    laptop.nico("apply --yes clusters/manifests")?;
     laptop.until("status", 3, "EvaluationFailed").await?;
 
     shell(&laptop, "git -C clusters revert --no-edit HEAD")?;
@@ -379,7 +379,7 @@ async fn a_management_cluster_gets_a_token_and_no_sync(laptop: &Laptop) -> Resul
     );
     ensure!(!printed.contains(TOKEN) && run(&format!("! grep -r {TOKEN} private"))?.is_empty());
     let applied = run(
-        "nico apply private/manifests && kubectl get kcluster home -o jsonpath={.spec.credentialsRef.name}",
+        "nico apply --yes private/manifests && kubectl get kcluster home -o jsonpath={.spec.credentialsRef.name}",
     )?;
     ensure!(applied.ends_with("home-git"), "{applied}");
     Ok(())

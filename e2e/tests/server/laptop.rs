@@ -212,7 +212,7 @@ impl Laptop {
 
     pub(crate) fn apply(&self, object: &Value) -> Result<()> {
         fs::write(self.path("object.json"), object.to_string())?;
-        self.nico("apply object.json").map(drop)
+        self.nico("apply --yes object.json").map(drop)
     }
 
     pub(crate) fn spawn(&self, arguments: &str) -> Result<Process> {
