@@ -112,8 +112,18 @@ init() {
     record control_plane
 }
 
+# A virtual IP or a load balancer reaches the API server only some seconds after it is ready.
+wait_for_endpoint() {
+    deadline=$(($(date +%s) + 60))
+    until answer=$(admin --request-timeout 5s get --raw /readyz 2>&1); do
+        [ "$(date +%s)" -lt $deadline ] || fail "the API server is not ready at $endpoint: $answer"
+        sleep 1
+    done
+}
+
 # The restored objects stay as they are, unless this machine, the version or the endpoint is new.
 adapt_restored_objects() {
+    wait_for_endpoint
     if ! is_marked; then
         kubeadm init phase upload-config kubelet --config $configuration
         kubeadm init phase mark-control-plane --config $configuration
