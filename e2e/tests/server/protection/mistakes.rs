@@ -122,6 +122,9 @@ async fn every_mistake_can_be_undone() -> Result<()> {
         return Ok(());
     }
     let (mut home, _server) = Home::create("lab", &[("spare", 22)]).await?;
+    home.edit(&json!({"spec": {"backup": {"interval": "6h"}}}))?;
+    home.push()?;
+    home.settle().await?;
     for (name, mistake, phrases) in mistakes() {
         say(name);
         if let Mistake::DeletedNamespace = mistake {
