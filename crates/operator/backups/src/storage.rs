@@ -29,8 +29,8 @@ use tokio_util::io::{StreamReader, SyncIoBridge};
 use crate::environment::{Directory, Environment, secret, text_of};
 use crate::error::Error;
 
-pub(crate) const BACKUP: &str = ".tar.age";
-pub(crate) const RECORD: &str = ".json";
+const BACKUP: &str = ".tar.age";
+const RECORD: &str = ".json";
 
 const MAX_RECORD_BYTES: u64 = 1 << 16;
 
@@ -350,6 +350,11 @@ impl Repository {
         }
         Ok(())
     }
+}
+
+/// The files of a backup, in the order in which they have to be written.
+pub(crate) fn files(name: &str) -> [String; 2] {
+    [BACKUP, RECORD].map(|suffix| format!("{name}{suffix}"))
 }
 
 /// Returns the names of the backups that have both of their files among these.

@@ -13,6 +13,8 @@ use nico_ssh::{Session, quote};
 use tokio::fs;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
+use crate::storage;
+
 const TIMEOUT: Duration = Duration::from_hours(2);
 /// The time for which a host may leave a ping unanswered.
 const SILENCE: Duration = Duration::from_secs(30);
@@ -52,7 +54,7 @@ pub async fn local_backups(client: &Client) -> kube::Result<Vec<LocalBackup>> {
         Some(LocalBackup {
             cluster: Path::new(&backup.namespace()?).join(&backup.spec.cluster_ref.name),
             directory: Path::new(status.location.as_ref()?).parent()?.to_owned(),
-            files: ["tar.age", "json"].map(|suffix| format!("{}.{suffix}", backup.name_any())),
+            files: storage::files(&backup.name_any()),
         })
     });
     Ok(local.collect())
@@ -88,11 +90,16 @@ fn word(path: &Path) -> String {
 
 /// Copies a file that never changes, unless the target has it.
 pub async fn copy(from: (Host<'_>, &Path), to: (Host<'_>, &Path)) -> io::Result<()> {
+    match to.0.size(to.1).await? {
+        Some(size) if from.0.size(from.1).await? == Some(size) => Ok(()),
+        _ => overwrite(from, to).await,
+    }
+}
+
+/// Copies a file, whatever the target has.
+pub(crate) async fn overwrite(from: (Host<'_>, &Path), to: (Host<'_>, &Path)) -> io::Result<()> {
     let missing = || io::Error::other(format!("{} does not exist", from.1.display()));
     let size = from.0.size(from.1).await?.ok_or_else(missing)?;
-    if to.0.size(to.1).await? == Some(size) {
-        return Ok(());
-    }
     let (writer, reader) = tokio::io::duplex(PIPE_BYTES);
     tokio::try_join!(from.0.read(from.1, writer), to.0.write(to.1, size, reader)).map(drop)
 }

@@ -28,7 +28,6 @@ pub mod restore;
 mod sessions;
 mod start;
 mod status;
-#[doc(hidden)]
 mod web_ui;
 mod webhook;
 

@@ -187,7 +187,40 @@ pub async fn back_up_before_an_upgrade(cluster: &mut Cluster<'_>) -> Result<()> 
     cluster.settle("upgraded").await
 }
 
+/// An upgrade whose backup fails waits until a user approves it with `--skip-backup`.
+pub async fn upgrade_without_a_backup(cluster: &mut Cluster<'_>) -> Result<()> {
+    let missing_key = json!({"backup": {"keyRef": {"name": "missing"}}});
+    cluster.patch(missing_key).await?;
+    set_version(
+        cluster.lab.stack.sandbox().repository(),
+        &Distribution::K3s.version_with("1.33.2"),
+    )?;
+    let commit = cluster.lab.push("home", "Upgrade again").await?;
+    cluster
+        .wait_for("the failed backup blocks the upgrade", async |status| {
+            let mut blockers = status.blockers.iter();
+            ensure!(blockers.any(|it| it.message.contains("nico approve --skip-backup home")));
+            Ok(())
+        })
+        .await?;
+    let approve = ["approve", "home", "--yes", "--skip-backup"];
+    cluster
+        .is_refused(&approve[..3], "waits for approval")
+        .await?;
+    cluster.nico(&approve).await?;
+    cluster
+        .wait_for("the upgrade", async |status| {
+            ensure!(status.revision.iter().any(|it| it.commit == commit));
+            Ok(())
+        })
+        .await?;
+    cluster.patch(json!({"backup": {"keyRef": null}})).await?;
+    cluster.settle("upgraded without a backup").await
+}
+
 pub async fn back_up_two_gigabytes(cluster: &mut Cluster<'_>) -> Result<()> {
+    // A defragmentation would shrink the file before the backup.
+    cluster.patch(json!({"defragmentEtcd": false})).await?;
     // etcd's default quota is 2 GiB, and its file grows faster than its values.
     let fill = "cd /var/lib/rancher/k3s/server/tls/etcd && head -c 1500000 /dev/urandom >/tmp/value && \
         while [ $(stat -c %s ../../db/etcd/member/snap/db) -lt 2060000000 ]; do key=$((key + 1)); \

@@ -56,6 +56,21 @@ pub async fn prepare(cluster: &Cluster<'_>, name: &str) -> Result<()> {
     issue("replaced").await.map(drop)
 }
 
+/// Like [`restore`], after the first node's copy of the last backup was damaged. NICO has to replace that copy.
+pub async fn restore_with_a_damaged_copy(cluster: &Cluster<'_>) -> Result<()> {
+    let last = good_backups(cluster).await?.pop().context("no backup")?;
+    let name = last.metadata.name.context("no name")?;
+    let first = cluster.control_plane[0];
+    let file = format!("/var/lib/nico/copies/*/home/{name}.tar.age");
+    let hash = || cluster.on(first, &format!("sha256sum {file}"));
+    let intact = hash()?;
+    cluster.on(first, &format!("printf damaged 1<>$(ls {file})"))?;
+    ensure!(hash()? != intact);
+    restore(cluster).await?;
+    ensure!(hash()? == intact, "the damaged copy was not replaced");
+    Ok(())
+}
+
 /// Deletes the operator's backups, their objects and their key, and restores the last one. Returns the command's output.
 pub async fn restore(cluster: &Cluster<'_>) -> Result<String> {
     let last = good_backups(cluster).await?.pop().context("no backup")?;
@@ -76,21 +91,15 @@ pub async fn restore(cluster: &Cluster<'_>) -> Result<String> {
         .lab
         .kubectl(&["delete", "etcdbackups", "--all"])
         .await?;
-    let copies = eventually("the backup is fetched from the nodes", async || {
-        let all = good_backups(cluster).await?;
-        let found = all
-            .into_iter()
-            .find(|it| it.metadata.name == last.metadata.name);
-        Ok(found.and_then(|it| it.status).map(|it| it.copies))
+    eventually("the backup is fetched and on every node", async || {
+        let mut all = good_backups(cluster).await?.into_iter();
+        let found = all.find(|it| it.metadata.name == last.metadata.name);
+        let copies = found.and_then(|it| it.status).unwrap_or_default().copies;
+        let has_copy = |host: &&str| copies.iter().any(|it| it == host);
+        ensure!(cluster.control_plane.iter().all(has_copy), "{copies:?}");
+        Ok(Some(()))
     })
     .await?;
-    ensure!(
-        cluster
-            .control_plane
-            .iter()
-            .all(|host| copies.iter().any(|it| it == host)),
-        "{copies:?}"
-    );
     let restore = [&RESTORE[..], &[&name]].concat();
     cluster.is_refused(&restore, "--ssh-key").await?;
     let said = cluster

@@ -20,7 +20,7 @@ async fn kubeadm_recovers_from_a_lost_quorum() -> Result<()> {
     Cluster::run(Kind::Kubeadm, &[], async |cluster| {
         steps::recover(cluster).await?;
         lost_disk::prepare(cluster, "on-the-nodes").await?;
-        lost_disk::restore(cluster).await?;
+        lost_disk::restore_with_a_damaged_copy(cluster).await?;
         cluster.settle("restored from the nodes").await?;
         cluster.expect("on-the-nodes", "on-the-nodes-later").await
     })
@@ -116,6 +116,7 @@ async fn k3s_survives_each_loss() -> Result<()> {
 async fn k3s_is_backed_up_before_an_upgrade_and_in_flat_memory() -> Result<()> {
     Cluster::run(Kind::SingleK3s, &[], async |cluster| {
         backups::back_up_before_an_upgrade(cluster).await?;
+        backups::upgrade_without_a_backup(cluster).await?;
         backups::back_up_two_gigabytes(cluster).await
     })
     .await

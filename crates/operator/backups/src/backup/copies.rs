@@ -14,7 +14,7 @@ use super::holders::{self, Part};
 use super::retention;
 use crate::environment::Environment;
 use crate::error::Error;
-use crate::storage::{self, BACKUP, RECORD, Record, Repository};
+use crate::storage::{self, Record, Repository, files};
 use crate::transfer::{self, Host};
 
 /// The directory on the nodes. It has the backups as the operator's own directory has them.
@@ -38,6 +38,11 @@ struct Node {
     session: Session,
     /// The names of the backups on its disk.
     backups: BTreeSet<String>,
+}
+
+enum Fetched {
+    Intact,
+    Damaged,
 }
 
 impl<'a> Copies<'a> {
@@ -90,29 +95,36 @@ impl<'a> Copies<'a> {
         }))
     }
 
-    /// Fetches the backups that the directory lacks.
+    /// Fetches the backups that the directory lacks. A damaged copy no longer counts, so [`Self::spread`] replaces it.
     pub(super) async fn fetch(&mut self, backups: &[EtcdBackup]) -> Result<(), Error> {
-        let (mut stored, mut problems) = (self.repository.names().await?, vec![]);
-        for node in &self.nodes {
-            for name in &(&node.backups - &stored) {
-                let has_hash = |it: &&EtcdBackup| it.status.iter().any(|it| it.sha256.is_some());
-                let known = backups
-                    .iter()
-                    .filter(has_hash)
-                    .find(|it| it.name_any() == *name);
-                if known.is_none() && !node.part.is_trusted {
+        let mut stored = self.repository.names().await?;
+        let has_hash = |it: &&EtcdBackup| it.status.iter().any(|it| it.sha256.is_some());
+        for index in 0..self.nodes.len() {
+            for name in &self.nodes[index].backups - &stored {
+                let mut hashed = backups.iter().filter(has_hash);
+                let known = hashed.find(|it| it.name_any() == name);
+                if known.is_none() && !self.nodes[index].part.is_trusted {
                     continue;
                 }
-                match self.fetch_from(node, name, known).await {
-                    Ok(()) => drop(stored.insert(name.clone())),
+                let fetched = self.fetch_from(&self.nodes[index], &name, known).await;
+                let node = &mut self.nodes[index];
+                match fetched {
+                    Ok(Fetched::Intact) => {
+                        stored.insert(name);
+                        continue;
+                    }
+                    Ok(Fetched::Damaged) => {
+                        tracing::warn!(machine = node.name, backup = name, "a copy is damaged");
+                        node.backups.remove(&name);
+                    }
                     Err(error) => {
-                        self.repository.delete(name).await?;
-                        problems.push(format!("{}: cannot fetch {name}: {error}", node.name));
+                        let problem = format!("{}: cannot fetch {name}: {error}", node.name);
+                        self.problems.push(problem);
                     }
                 }
+                self.repository.delete(&name).await?;
             }
         }
-        self.problems.extend(problems);
         Ok(())
     }
 
@@ -122,56 +134,39 @@ impl<'a> Copies<'a> {
         node: &Node,
         name: &str,
         known: Option<&EtcdBackup>,
-    ) -> io::Result<()> {
+    ) -> io::Result<Fetched> {
         let (host, [backup, record]) = (Host::Remote(&node.session), files(name));
-        let differs = || io::Error::other("the copy differs from the backup");
+        let download = async |file: &str| {
+            let (from, to) = (self.remote.join(file), self.local.join(file));
+            transfer::copy((host, &from), (Host::Local, &to)).await
+        };
         let status = known.and_then(|it| it.status.as_ref());
         let size = status.and_then(|it| it.size).map(i64::unsigned_abs);
         if size.is_some() && size != host.size(&self.remote.join(&backup)).await? {
-            return Err(differs());
+            return Ok(Fetched::Damaged);
         }
-        transfer::copy(
-            (host, &self.remote.join(&backup)),
-            (Host::Local, &self.local.join(&backup)),
-        )
-        .await?;
+        download(&backup).await?;
         match known.zip(status) {
             Some((known, status)) => {
                 let record = Record {
                     spec: known.spec.clone(),
                     status: status.clone(),
                 };
-                self.repository
-                    .put_record(name, &record)
-                    .await
-                    .map_err(io::Error::other)?;
+                let stored = self.repository.put_record(name, &record).await;
+                stored.map_err(io::Error::other)?;
             }
-            None => {
-                transfer::copy(
-                    (host, &self.remote.join(&record)),
-                    (Host::Local, &self.local.join(&record)),
-                )
-                .await?;
-            }
+            None => download(&record).await?,
         }
-        let record = self
-            .repository
-            .record(name)
-            .await
-            .map_err(io::Error::other)?;
-        match record.and_then(|it| it.status.sha256) {
-            Some(hash)
-                if hash
-                    != self
-                        .repository
-                        .sha256(name)
-                        .await
-                        .map_err(io::Error::other)? =>
-            {
-                Err(differs())
-            }
-            _ => Ok(()),
-        }
+        self.check(name).await.map_err(io::Error::other)
+    }
+
+    /// Compares a fetched backup with the hash in its record. Older records have none, and their restore finds any damage.
+    async fn check(&self, name: &str) -> Result<Fetched, Error> {
+        let record = self.repository.record(name).await?;
+        Ok(match record.and_then(|it| it.status.sha256) {
+            Some(hash) if hash != self.repository.sha256(name).await? => Fetched::Damaged,
+            _ => Fetched::Intact,
+        })
     }
 
     /// Gives each holder the backups that it should have, and then deletes its older ones. A file that is not among
@@ -194,7 +189,7 @@ impl<'a> Copies<'a> {
                     }
                     for file in files(name) {
                         let target = (Host::Remote(&node.session), &*remote.join(&file));
-                        transfer::copy((Host::Local, &local.join(&file)), target).await?;
+                        transfer::overwrite((Host::Local, &local.join(&file)), target).await?;
                     }
                     node.backups.insert(name.clone());
                 }
@@ -233,11 +228,6 @@ impl<'a> Copies<'a> {
         join_all(self.nodes.into_iter().map(|it| it.session.close())).await;
         self.problems
     }
-}
-
-/// The files of a backup, in the order in which they have to be written.
-fn files(name: &str) -> [String; 2] {
-    [BACKUP, RECORD].map(|suffix| format!("{name}{suffix}"))
 }
 
 /// Whether a file name from a node can be that of an object, and so leads to no other directory.

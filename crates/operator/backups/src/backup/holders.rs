@@ -1,4 +1,4 @@
-//! Decides which nodes hold copies of a cluster's backups, and which copies NICO believes.
+//! Decides which nodes hold copies of a cluster's backups, and which copies NICO trusts.
 
 use std::collections::BTreeSet;
 

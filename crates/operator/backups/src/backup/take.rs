@@ -56,7 +56,7 @@ pub(super) async fn take(
     if status.copies.is_empty() && !repository.is_durable() {
         repository.delete(&backup.name_any()).await?;
         return Err(Error::Failed(format!(
-            "no node has taken a copy, and the operator has no storage of its own: {problems}"
+            "the backup could not be copied to any node, and the operator has no storage of its own: {problems}"
         )));
     } else if !problems.is_empty() {
         let note = format!("cannot copy backup {} to {problems}", backup.name_any());
