@@ -1,7 +1,8 @@
 //! The cases that are particular to k3s.
 
 use anyhow::{Context, Result, ensure};
-use nico_api::kubernetes_cluster::Phase;
+use nico_api::kubernetes_cluster::{KubernetesClusterStatus, Phase};
+use nico_api::reason::ClusterReason;
 use serde_json::json;
 
 use super::backups::back_up;
@@ -109,7 +110,10 @@ pub async fn undo_a_rotation(cluster: &mut Cluster<'_>) -> Result<()> {
 /// Waits until NICO has replaced the token that a restore has brought back, and has rolled the new one out.
 async fn await_rotation(cluster: &mut Cluster<'_>) -> Result<()> {
     let secrets = cluster.lab.secrets();
-    let is_rotated = async |_: &_| {
+    let is_rotated = async |status: &KubernetesClusterStatus| {
+        // A status from before the rotation is Ready too.
+        let restored = ClusterReason::JoinTokenRestored.as_str();
+        ensure!(status.conditions.iter().all(|it| it.reason != restored));
         let data = secrets
             .get("home-join-token")
             .await?
