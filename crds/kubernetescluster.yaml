@@ -359,9 +359,7 @@ spec:
                   hosts, but only after a backup, and only if no volume is claimed.
                 type: boolean
               deliverSshKey:
-                description: |-
-                  Whether each machine receives an SSH key pair of its own, as the files `machine-ssh-key` and
-                  `machine-ssh-key.pub`. Defaults to true.
+                description: "Deprecated: `false` leaves out the files `machine-ssh-key` and `machine-ssh-key.pub`."
                 nullable: true
                 type: boolean
               exemptFromSupportCheck:
@@ -625,9 +623,7 @@ spec:
                     nullable: true
                     type: integer
                   checkRemovedApis:
-                    description: |-
-                      Whether an upgrade of Kubernetes waits while the cluster uses an API that the new version removes. Defaults
-                      to true.
+                    description: "Deprecated: has no effect."
                     nullable: true
                     type: boolean
                   drain:
@@ -1163,7 +1159,7 @@ spec:
                     x-kubernetes-list-type: map
                 type: object
               secretDelivery:
-                description: "Has no effect: NICO always writes the secrets to the hosts."
+                description: "Deprecated: has no effect."
                 enum:
                 - Flake
                 - Host

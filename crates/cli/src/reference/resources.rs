@@ -84,6 +84,9 @@ pub(super) fn page() -> anyhow::Result<String> {
 
 fn fields(schema: &Value, path: &str, text: &mut String) {
     for (name, property) in schema["properties"].as_object().into_iter().flatten() {
+        if word(&property["description"]).starts_with("Deprecated:") {
+            continue;
+        }
         let path = format!("{path}.{name}");
         text.push_str(&format!(
             "| `{path}` | {} | {} | {} |\n",

@@ -45,7 +45,7 @@ pub(crate) struct RestoreArguments {
     force: bool,
     /// Revoke all kubeconfigs and ServiceAccount tokens, even if the backup is restored into the data directory that
     /// it came from. A restore into any other directory revokes them by default.
-    #[arg(long)]
+    #[arg(long, hide = true)]
     revoke_kubeconfigs: bool,
     /// Keep the backup's kubeconfigs and ServiceAccount tokens valid in a new data directory. Those that were
     /// revoked after the backup then work again.

@@ -47,7 +47,7 @@ pub async fn prepare(cluster: &Cluster<'_>, name: &str) -> Result<()> {
     for user in ["kept", "replaced", "revoked"] {
         issue(user).await?;
     }
-    back_up(cluster, name).await?;
+    replaces_a_damaged_copy(cluster, back_up(cluster, name)).await?;
     for user in ["replaced", "revoked"] {
         cluster
             .nico(&["kubeconfig", "home", "--revoke", user])
@@ -56,17 +56,25 @@ pub async fn prepare(cluster: &Cluster<'_>, name: &str) -> Result<()> {
     issue("replaced").await.map(drop)
 }
 
-/// Like [`restore`], after the first node's copy of the last backup was damaged. NICO has to replace that copy.
-pub async fn restore_with_a_damaged_copy(cluster: &Cluster<'_>) -> Result<()> {
-    let last = good_backups(cluster).await?.pop().context("no backup")?;
-    let name = last.metadata.name.context("no name")?;
+/// Damages the first node's copy of the last backup, which NICO has to replace during `step`.
+pub async fn replaces_a_damaged_copy(
+    cluster: &Cluster<'_>,
+    step: impl Future<Output = Result<String>>,
+) -> Result<()> {
     let first = cluster.control_plane[0];
+    let copied = async |_: &_| {
+        let last = good_backups(cluster).await?.pop().context("no backup")?;
+        let mut copies = last.status.iter().flat_map(|it| &it.copies);
+        ensure!(copies.any(|it| it == first), "it has no copy yet");
+        last.metadata.name.context("no name")
+    };
+    let name = cluster.wait_for("a copy", copied).await?;
     let file = format!("/var/lib/nico/copies/*/home/{name}.tar.age");
     let hash = || cluster.on(first, &format!("sha256sum {file}"));
     let intact = hash()?;
     cluster.on(first, &format!("printf damaged 1<>$(ls {file})"))?;
     ensure!(hash()? != intact);
-    restore(cluster).await?;
+    step.await?;
     ensure!(hash()? == intact, "the damaged copy was not replaced");
     Ok(())
 }

@@ -20,7 +20,7 @@ async fn kubeadm_recovers_from_a_lost_quorum() -> Result<()> {
     Cluster::run(Kind::Kubeadm, &[], async |cluster| {
         steps::recover(cluster).await?;
         lost_disk::prepare(cluster, "on-the-nodes").await?;
-        lost_disk::restore_with_a_damaged_copy(cluster).await?;
+        lost_disk::replaces_a_damaged_copy(cluster, lost_disk::restore(cluster)).await?;
         cluster.settle("restored from the nodes").await?;
         cluster.expect("on-the-nodes", "on-the-nodes-later").await
     })

@@ -164,12 +164,11 @@ pub struct KubernetesClusterSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 3))]
     pub unsafe_secrets_in_nix_store: Vec<SecretFile>,
-    /// Has no effect: NICO always writes the secrets to the hosts.
+    /// Deprecated: has no effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("enum" = ["Flake", "Host"]))]
     pub secret_delivery: Option<String>,
-    /// Whether each machine receives an SSH key pair of its own, as the files `machine-ssh-key` and
-    /// `machine-ssh-key.pub`. Defaults to true.
+    /// Deprecated: `false` leaves out the files `machine-ssh-key` and `machine-ssh-key.pub`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deliver_ssh_key: Option<bool>,
     /// Controls which machines get a full install, which erases the disk. `Auto`: only machines
@@ -346,8 +345,7 @@ pub struct RolloutStrategy {
     /// minor version, or removes an API that is in use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allow_version: Option<String>,
-    /// Whether an upgrade of Kubernetes waits while the cluster uses an API that the new version removes. Defaults
-    /// to true.
+    /// Deprecated: has no effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check_removed_apis: Option<bool>,
     /// Maximum number of workers that can be unavailable at the same time: an integer of at least
@@ -443,11 +441,6 @@ impl RolloutStrategy {
     pub fn certificate_renewal_days(&self) -> u16 {
         self.certificate_renewal_days
             .unwrap_or(self.before.unwrap_or_default().certificates_expiry_days)
-    }
-
-    /// Returns `checkRemovedApis`, or its default.
-    pub fn checks_removed_apis(&self) -> bool {
-        self.check_removed_apis != Some(false)
     }
 
     /// Returns `waitForWorkloads`, or its default; `None` if it is switched off.

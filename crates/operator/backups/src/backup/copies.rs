@@ -40,6 +40,26 @@ struct Node {
     backups: BTreeSet<String>,
 }
 
+impl Node {
+    /// Compares its copies with their hashes. A damaged one no longer counts.
+    async fn forget_damaged(&mut self, directory: &Path, backups: &[EtcdBackup]) -> io::Result<()> {
+        for backup in backups {
+            let name = backup.name_any();
+            let hash = backup.status.as_ref().and_then(|it| it.sha256.as_ref());
+            let Some(hash) = hash.filter(|_| self.backups.contains(&name)) else {
+                continue;
+            };
+            let [file, _] = files(&name).map(|it| quote(&directory.join(it).to_string_lossy()));
+            let found = transfer::run(&self.session, &format!("sha256sum <{file} || true")).await?;
+            if !found.contains(hash.as_str()) {
+                tracing::warn!(machine = self.name, backup = name, "a copy is damaged");
+                self.backups.remove(&name);
+            }
+        }
+        Ok(())
+    }
+}
+
 enum Fetched {
     Intact,
     Damaged,
@@ -170,7 +190,8 @@ impl<'a> Copies<'a> {
     }
 
     /// Gives each holder the backups that it should have, and then deletes its older ones. A file that is not among
-    /// `backups` stays, because it may be the last copy of a backup that NICO has forgotten.
+    /// `backups` stays, because it may be the last copy of a backup that NICO has forgotten. Each new copy is the
+    /// occasion to check the earlier ones.
     pub(super) async fn spread(&mut self, backups: &[EtcdBackup], keep: i32) -> Result<(), Error> {
         let (stored, (kept, dropped)) = (
             self.repository.names().await?,
@@ -180,10 +201,12 @@ impl<'a> Copies<'a> {
             (self.local, &self.remote, &stored, &kept, &dropped);
         let updates = self.nodes.iter_mut().map(|node| async move {
             let update = async {
-                for name in kept
-                    .iter()
-                    .filter(|it| node.part.is_holder && stored.contains(*it))
-                {
+                let is_wanted = |it: &&String| node.part.is_holder && stored.contains(*it);
+                let wanted = Vec::from_iter(kept.iter().filter(is_wanted));
+                if wanted.iter().any(|it| !node.backups.contains(*it)) {
+                    node.forget_damaged(remote, backups).await?;
+                }
+                for name in wanted {
                     if node.backups.contains(name) {
                         continue;
                     }

@@ -90,7 +90,7 @@ impl<'a> Executor<'a> {
                     Some(_) => self.run("restore the backup on", scripts.restore()).await?,
                     None => self.run("reset etcd on", scripts.recover()).await?,
                 }
-                // A webhook may refuse until its Pod runs, which must not undo the restore. `Reconnect` insists.
+                // A webhook may refuse until its Pod runs, which must not undo the restore. `Revoke` insists.
                 if let Err(error) = self.revoke_kubeconfigs().await {
                     let (first, note) = (self.first()?.0, error.to_string());
                     self.environment
@@ -105,9 +105,9 @@ impl<'a> Executor<'a> {
             }
             Action::Reconnect => {
                 let (first, scripts) = self.first()?;
-                reconnect::run(self.environment, &self.objects.restore, first, scripts).await?;
-                self.revoke_kubeconfigs().await
+                reconnect::run(self.environment, &self.objects.restore, first, scripts).await
             }
+            Action::Revoke => self.revoke_kubeconfigs().await,
         }
     }
 

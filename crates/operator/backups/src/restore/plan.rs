@@ -16,6 +16,9 @@ use super::proposal::{self, Host};
 use crate::archive::Manifest;
 use crate::error::Error;
 
+const REVIVED: &str =
+    "revoked kubeconfigs may work again until you repeat `nico kubeconfig --revoke`";
+
 /// The state of a restore and its cluster.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Observed {
@@ -69,6 +72,8 @@ pub(super) enum Action {
     Unmark,
     /// Updates the token's Secret, deletes the Nodes of departed machines, and restarts the workers.
     Reconnect,
+    /// Revokes the personal kubeconfigs that the data has brought back.
+    Revoke,
     /// Removes the traces of the restore. A failure is only reported.
     CleanUp,
 }
@@ -103,6 +108,10 @@ pub(super) fn after_error(
         (_, Action::Complete, Error::Failed(cause)) if observed.canceled.is_some() => {
             planner.abandon(cause)
         }
+        (_, Action::Revoke, _) if observed.canceled.is_some() => planner.end(
+            OperationPhase::Failed,
+            format!("{error}; the restore is not undone, and {REVIVED}"),
+        ),
         _ => planner.say(format!("{error}; retrying")),
     }
 }
@@ -299,7 +308,7 @@ impl Planner<'_> {
                 .filter(|_| observed.canceled.is_none())
                 .map(|_| Action::Reconnect),
         );
-        actions.push(Action::CleanUp);
+        actions.extend([Action::Revoke, Action::CleanUp]);
         let message = format!(
             "{name} serves the cluster again, and the other control plane nodes join it as they respond"
         );
@@ -310,7 +319,7 @@ impl Planner<'_> {
     /// with it when it returns.
     fn abandon(&self, cause: &str) -> Vec<Action> {
         let message = format!(
-            "{cause}; {} had begun to serve, so the restore is not undone",
+            "{cause}; {} had begun to serve, so the restore is not undone, and {REVIVED}",
             self.name()
         );
         let mark = self

@@ -94,6 +94,8 @@ struct World {
     /// The EtcdRestore, without its hosts.
     restore: Option<plan::Observed>,
     restores: usize,
+    /// The last restore that has revoked the kubeconfigs.
+    revoked: String,
     /// The rest of the restore's plan, with the state that it was made for.
     pending: (VecDeque<Action>, plan::Observed),
     /// The boots that a plan has seen when it decided to start its first node. NICO cannot stop a later one in time.
@@ -127,6 +129,7 @@ impl World {
             current: 0,
             restore: None,
             restores: 0,
+            revoked: String::new(),
             pending: Default::default(),
             seen: BTreeMap::new(),
             has_faults: true,
@@ -267,6 +270,7 @@ impl World {
                 {
                     self.current = node.data.unwrap();
                 }
+                assert!(status.phase != Some(OperationPhase::Succeeded) || self.revoked == *id);
                 restore.status = (**status).clone();
                 return Ok(());
             }
@@ -294,6 +298,8 @@ impl World {
             Action::CleanUp => node.clean_up(),
             Action::SetFinalizer(true) | Action::Reconnect => {}
             _ if !node.is_on => return Err(Error::Interrupted("off".to_owned())),
+            Action::Revoke if fails => return Err(Error::Failed("a webhook refuses".to_owned())),
+            Action::Revoke => self.revoked.clone_from(id),
             Action::Upload => node.backup = Some(id.clone()),
             Action::Stop => node.stop(id, node.mark.clone().and_then(|it| it.keeps).as_ref()),
             Action::Start | Action::Complete if node.restore != *id => {

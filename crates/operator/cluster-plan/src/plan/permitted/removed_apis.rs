@@ -19,8 +19,7 @@ pub(crate) fn upgrade(strategy: &RolloutStrategy, machines: &[MachineState]) -> 
         .max()?;
     let is_allowed = (strategy.allow_version.iter())
         .any(|it| Version::read(it).is_some() && staged.satisfies(it));
-    (strategy.checks_removed_apis() && staged.minor() > running.minor() && !is_allowed)
-        .then_some(staged.minor().1)
+    (staged.minor() > running.minor() && !is_allowed).then_some(staged.minor().1)
 }
 
 pub(super) fn blocker(input: &RolloutInput<'_>) -> Option<Blocker> {

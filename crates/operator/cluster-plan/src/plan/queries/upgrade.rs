@@ -13,7 +13,7 @@ use crate::plan::steps::assessment::assess;
 pub fn version_to_check(observed: &Observed, is_preview: bool, now: Timestamp) -> Option<u32> {
     let strategy = &observed.cluster.spec.rollout();
     let is_staged = is_preview || observed.configurations.values().any(|it| it.spec.hold);
-    if !strategy.checks_removed_apis() || !is_staged {
+    if !is_staged {
         return None;
     }
     let members = assess(&Inventory::of(observed), now).members;

@@ -150,9 +150,10 @@ fn before_first_reset(observed: &Observed, now: Timestamp) -> Option<Deletion> {
 /// Why the deletion could lose a volume; `None` only if NICO has seen that none is claimed.
 fn volumes_at_stake(observed: &Observed) -> Option<String> {
     let view = observed.workload.view();
+    let is_missing = matches!(observed.kubeconfig, KubeconfigState::Missing(_));
     match view.and_then(|it| it.claimed_volumes.as_deref()) {
         // A deletion in the foreground takes the kubeconfig away once the resets have begun.
-        None if has_been_cleared(observed) => None,
+        None if is_missing && has_been_cleared(observed) => None,
         None => Some(
             "NICO cannot see whether the cluster has volumes, because its API does not respond"
                 .to_owned(),
@@ -429,9 +430,11 @@ mod tests {
             );
             assert_eq!(deleted(&mut world), Vec::from_iter(expected), "{backup:?}");
 
-            // Only a deletion that was free to reset hosts goes on when the API falls silent.
+            // A silent API stops every deletion. One that was free to reset hosts goes on without its kubeconfig.
             world.observed.cluster.status = Some(world.plan().status);
             world.observed.workload = Workload::NotQueried;
+            assert!(deleted(&mut world).is_empty(), "{backup:?}");
+            world.observed.kubeconfig = KubeconfigState::Missing(None);
             let resets = deleted(&mut world) == ["remove w-01"];
             assert_eq!(resets, expected == Some("remove w-01"), "{backup:?}");
         }

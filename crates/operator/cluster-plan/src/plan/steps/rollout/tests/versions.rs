@@ -179,7 +179,6 @@ fn a_removed_api_holds_only_a_minor_upgrade_that_has_not_begun() {
         (["1.31.0", "1.31.0"], "1.32.1", "check", true),
         (["1.31.0", "1.31.0"], "1.32.1", "1.33", true),
         (["1.31.0", "1.31.0"], "1.32.1", "1.32", false),
-        (["1.31.0", "1.31.0"], "1.32.1", "off", false),
         (["1.31.0", "1.31.0"], "1.31.1", "check", false),
         (["1.31.0", "1.32.1"], "1.32.1", "check", false),
     ] {
@@ -188,13 +187,7 @@ fn a_removed_api_holds_only_a_minor_upgrade_that_has_not_begun() {
             "cp-02 staged ready",
             "cp-03 staged ready",
         ]);
-        (
-            case.strategy.check_removed_apis,
-            case.strategy.allow_version,
-        ) = (
-            (setting == "off").then_some(false),
-            Some(setting.to_owned()),
-        );
+        case.strategy.allow_version = Some(setting.to_owned());
         case.view().removed_apis = vec!["a client has requested a.io/v1beta1 bs".to_owned()];
         for (machine, version) in case.members.iter_mut().zip(running.iter().cycle()) {
             machine.configuration = member(&format!("cp-01 - {staged}")).configuration;
