@@ -35,6 +35,8 @@ pub struct Resident {
     pub is_late: bool,
     /// Whether no other Node can run it now.
     pub is_pinned: bool,
+    /// Its claims whose volume only one Node can attach, as `NAMESPACE/NAME`.
+    pub exclusive_claims: BTreeSet<String>,
     /// The Job that fails for good if this Pod is evicted, as `NAMESPACE/NAME`.
     pub ends_job: Option<String>,
     /// The [`Webhook`]s that have to admit its replacement. Known only for a Pod that serves a webhook.
@@ -57,8 +59,10 @@ pub struct Replicas {
     pub desired: Option<u32>,
     /// A text that changes when the owner deploys the workload.
     pub revision: String,
-    /// Whether the controller is replacing its Pods with those of another revision.
-    pub is_deploying: bool,
+    /// Whether an evicted Pod would return in another revision, of which no Pod is ready.
+    pub is_unproven: bool,
+    /// The claims that several of its Pods use, as `NAMESPACE/NAME`.
+    pub shared_claims: BTreeSet<String>,
     /// The Pods, without the terminating and the finished ones.
     pub pods: Vec<Replica>,
 }
@@ -113,6 +117,19 @@ impl Pods {
     /// The Pods that a drain of this Node has to move.
     pub fn on(&self, node: &str) -> &[Resident] {
         self.residents.get(node).map_or(&[], Vec::as_slice)
+    }
+
+    /// The workload of a Pod, if it was read.
+    pub fn workload_of(&self, pod: &Resident) -> Option<&Replicas> {
+        self.workloads.get(&pod.owner.as_ref()?.controller.uid)
+    }
+
+    /// Whether a Pod has a volume that another Pod needs, which therefore cannot start on another Node while this one stays.
+    pub fn shares_volume(&self, node: &str, pod: &Resident) -> bool {
+        let others = self.on(node).iter().filter(|it| it.uid != pod.uid);
+        let of_workload = self.workload_of(pod).map(|it| &it.shared_claims);
+        let mut needed = others.map(|it| &it.exclusive_claims).chain(of_workload);
+        needed.any(|it| !it.is_disjoint(&pod.exclusive_claims))
     }
 }
 

@@ -2,11 +2,11 @@
 //!
 //! Affinity between Pods is left out. The scheduler reports such a Pod as unschedulable once it tries.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::api::core::v1::{
-    Container, Node, NodeSelector, NodeSelectorRequirement, NodeSelectorTerm, PersistentVolume,
-    Pod, Toleration,
+    Container, Node, NodeSelectorRequirement, NodeSelectorTerm, PersistentVolume,
+    PersistentVolumeSpec, Pod, Toleration,
 };
 use kube::ResourceExt;
 use nico_objects::quantity;
@@ -17,21 +17,29 @@ use super::view::is_up;
 /// The key of the taint that a cordon stands for.
 const CORDON: &str = "node.kubernetes.io/unschedulable";
 
-/// The Nodes to which volumes are confined, by the namespace and name of their claim.
+/// The volumes, by the namespace and name of their claim.
 #[derive(Default)]
-pub(super) struct Volumes(BTreeMap<(String, String), NodeSelector>);
+pub(super) struct Volumes(BTreeMap<(String, String), PersistentVolumeSpec>);
 
 impl Volumes {
     pub(super) fn of(volumes: Vec<PersistentVolume>) -> Self {
-        let confined = |volume: PersistentVolume| {
+        let bound = |volume: PersistentVolume| {
             let spec = volume.spec?;
-            let claim = spec.claim_ref?;
-            Some((
-                (claim.namespace?, claim.name?),
-                spec.node_affinity?.required?,
-            ))
+            let claim = spec.claim_ref.clone()?;
+            Some(((claim.namespace?, claim.name?), spec))
         };
-        Self(volumes.into_iter().filter_map(confined).collect())
+        Self(volumes.into_iter().filter_map(bound).collect())
+    }
+
+    /// The claims of a Pod whose volume only one Node can attach, as `NAMESPACE/NAME`.
+    pub(super) fn exclusive_claims(&self, pod: &Pod) -> BTreeSet<String> {
+        let namespace = pod.namespace().unwrap_or_default();
+        let exclusive = claims_of(pod).into_iter().filter_map(|claim| {
+            let volume = self.0.get(&(namespace.clone(), claim.clone()))?;
+            let mut modes = volume.access_modes.iter().flatten();
+            (!modes.any(|it| it.ends_with("Many"))).then(|| format!("{namespace}/{claim}"))
+        });
+        exclusive.collect()
     }
 }
 
@@ -50,7 +58,10 @@ pub(super) fn accepts(node: &Node, pod: &Pod, volumes: &Volumes) -> bool {
             .as_ref()
     });
     let of_volumes = claims_of(pod).into_iter();
-    let of_volumes = of_volumes.filter_map(|claim| volumes.0.get(&(namespace.clone(), claim)));
+    let of_volumes = of_volumes.filter_map(|claim| {
+        let volume = volumes.0.get(&(namespace.clone(), claim))?;
+        volume.node_affinity.as_ref()?.required.as_ref()
+    });
     let mut selectors = affinity.chain(of_volumes);
     is_up(node)
         && (!is_cordoned || tolerates_cordon(pod))

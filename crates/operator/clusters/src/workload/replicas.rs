@@ -1,5 +1,6 @@
 //! Reads the state of one workload: what its owner wants, and its Pods.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodCondition};
@@ -13,6 +14,7 @@ use nico_api::kubernetes_cluster::PodController;
 use nico_drain::pods::is_ready;
 use nico_terminal::text::{abridge, printable};
 
+use super::drains::claims_of;
 use crate::observed::pods::{Owner, Replica, ReplicaState, Replicas};
 
 /// The time for which a container has to run after a restart. One without a probe is ready between its crashes.
@@ -29,8 +31,9 @@ pub(super) fn owner_of(pod: &Pod) -> Option<Owner> {
     let mut owners = pod.owner_references().iter();
     let owner =
         owners.find(|it| it.controller == Some(true) && policy.is_none_or(|it| it == "Always"))?;
-    // A ReplicaSet has the name of its Deployment, followed by the hash.
-    let hash = pod.labels().get("pod-template-hash");
+    // A ReplicaSet has the name of its Deployment or Argo Rollout, followed by the hash.
+    let labels = ["pod-template-hash", "rollouts-pod-template-hash"];
+    let hash = labels.iter().find_map(|it| pod.labels().get(*it));
     let name = hash.and_then(|hash| owner.name.strip_suffix(hash)?.strip_suffix('-'));
     let namespace = pod.namespace()?;
     Some(Owner {
@@ -50,7 +53,7 @@ pub(super) async fn read(
     controller: &PodController,
     now: Timestamp,
 ) -> Result<Replicas, kube::Error> {
-    let (mut replicas, selector) = match object_of(client, controller).await {
+    let (replicas, selector) = match object_of(client, controller).await {
         Ok(Some(object)) => wanted_by(&object, &controller.kind),
         Ok(None) => {
             return Ok(Replicas {
@@ -67,8 +70,25 @@ pub(super) async fn read(
         .list(&ListParams::default().labels_from(&selector))
         .await?;
     let is_own = |pod: &&Pod| (pod.owner_references().iter()).any(|it| it.uid == controller.uid);
-    replicas.pods = Vec::from_iter(pods.iter().filter(is_own).filter_map(|it| replica(it, now)));
-    Ok(replicas)
+    Ok(with_pods(replicas, pods.iter().filter(is_own), now))
+}
+
+fn with_pods<'a>(
+    mut replicas: Replicas,
+    pods: impl Iterator<Item = &'a Pod>,
+    now: Timestamp,
+) -> Replicas {
+    let mut claims = BTreeSet::new();
+    for (pod, replica) in pods.filter_map(|pod| Some((pod, replica(pod, now)?))) {
+        let is_new = pod.labels().get("controller-revision-hash") == Some(&replicas.revision);
+        replicas.is_unproven &= !(is_new && replica.state == ReplicaState::Ready);
+        replicas.pods.push(replica);
+        for claim in BTreeSet::from_iter(claims_of(pod)) {
+            let claim = format!("{}/{claim}", pod.namespace().unwrap_or_default());
+            replicas.shared_claims.extend(claims.replace(claim));
+        }
+    }
+    replicas
 }
 
 async fn object_of(
@@ -110,11 +130,11 @@ fn wanted_by(object: &DynamicObject, kind: &str) -> (Replicas, Selector) {
     let selector = serde_json::from_value::<LabelSelector>(spec["selector"].clone()).ok();
     let replicas = Replicas {
         desired: spec["replicas"].as_u64().and_then(|it| it.try_into().ok()),
-        is_deploying: kind == "StatefulSet"
+        is_unproven: kind == "StatefulSet"
             && replaces_all
             && status["currentRevision"] != status["updateRevision"],
         revision,
-        pods: vec![],
+        ..Replicas::default()
     };
     let selector = selector.and_then(|it| it.try_into().ok());
     (replicas, selector.unwrap_or_default())
@@ -223,22 +243,35 @@ mod tests {
     }
 
     #[test]
-    fn a_stateful_set_is_being_deployed_only_if_it_replaces_its_pods_by_itself() {
-        for (strategy, update, expected) in [
-            (json!({"type": "RollingUpdate"}), "a", false),
-            (json!({"type": "RollingUpdate"}), "b", true),
-            (json!({"type": "OnDelete"}), "b", false),
-            (json!({"rollingUpdate": {"partition": 1}}), "b", false),
+    fn a_stateful_set_is_unproven_until_a_pod_of_its_new_revision_is_ready() {
+        for (strategy, update, of_pod, expected) in [
+            (json!({"type": "RollingUpdate"}), "a", "a", false),
+            (json!({"type": "RollingUpdate"}), "b", "a", true),
+            (json!({"type": "RollingUpdate"}), "b", "b", false),
+            (json!({"type": "OnDelete"}), "b", "a", false),
+            (json!({"rollingUpdate": {"partition": 1}}), "b", "a", false),
         ] {
             let object = json!({
                 "metadata": {}, "spec": {"replicas": 2, "updateStrategy": strategy},
                 "status": {"currentRevision": "a", "updateRevision": update},
             });
             let (replicas, _) = wanted_by(&from_value(object).unwrap(), "StatefulSet");
+            let pod = |own: &str| {
+                let claim =
+                    |name| json!({"name": name, "persistentVolumeClaim": {"claimName": name}});
+                from_value::<Pod>(json!({
+                    "metadata": {"namespace": "n", "labels": {"controller-revision-hash": of_pod}},
+                    "spec": {"containers": [], "volumes": [claim(own), claim("files")]},
+                    "status": {"conditions": [{"type": "Ready", "status": "True"}]},
+                }))
+                .unwrap()
+            };
+            let replicas = with_pods(replicas, [pod("a"), pod("b")].iter(), Timestamp::UNIX_EPOCH);
             assert_eq!(
-                (replicas.desired, replicas.is_deploying),
+                (replicas.desired, replicas.is_unproven),
                 (Some(2), expected)
             );
+            assert_eq!(Vec::from_iter(replicas.shared_claims), ["n/files"]);
         }
     }
 }

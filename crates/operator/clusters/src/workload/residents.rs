@@ -81,6 +81,20 @@ pub(crate) async fn read_all(client: &Client, now: Timestamp) -> Result<Pods, ku
         }
     }
     let pods = describe(client, &nodes, &by_node).await?;
+    // Only the object of a StatefulSet tells whether its deployment is stuck.
+    let owners = pods
+        .residents
+        .values()
+        .flatten()
+        .filter_map(|it| it.owner.as_ref());
+    for controller in BTreeSet::from_iter(owners.map(|it| &it.controller)) {
+        let is_short = |it: &Replicas| it.pods.len() > it.steady() as usize;
+        if controller.kind == "StatefulSet" && workloads.get(&controller.uid).is_some_and(is_short)
+        {
+            let replicas = replicas::read(client, controller, now).await?;
+            workloads.insert(controller.uid.clone(), replicas);
+        }
+    }
     Ok(Pods { workloads, ..pods })
 }
 
@@ -119,6 +133,7 @@ async fn describe(
             let candidates = Vec::from_iter(candidates.take(MAX_CANDIDATES));
             let mut resident = Resident {
                 is_pinned: candidates.is_empty(),
+                exclusive_claims: volumes.exclusive_claims(pod),
                 ends_job: ended_job(client, pod).await?,
                 ..resident(pod, cordoned_at)
             };

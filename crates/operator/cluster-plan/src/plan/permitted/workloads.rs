@@ -30,7 +30,7 @@ pub(crate) enum Standing<'a> {
     Unknown,
     /// It has as many ready Pods as before, or as its owner wants now.
     Recovered(&'a Replicas),
-    /// NICO no longer answers for it: its owner deploys it, or a user has exempted it or given up on it.
+    /// NICO no longer answers for it: its owner has deployed it since the record, or a user has exempted it or given up on it.
     Released,
     /// It has fewer ready Pods.
     Short(Shortage<'a>),
@@ -57,6 +57,9 @@ pub(crate) fn is_starting(input: &RolloutInput<'_>, pod: &Replica) -> bool {
     matches!(pod.state, ReplicaState::Starting(since) if has_time(since))
 }
 
+/// The reason why a Pod of a workload that [is unproven](Replicas::is_unproven) is not evicted, which follows "it".
+pub(crate) const UNPROVEN: &str = "would return in a revision of which no Pod is ready";
+
 pub(crate) fn standing<'a>(
     input: &RolloutInput<'a>,
     record: &'a DisturbedWorkload,
@@ -74,7 +77,7 @@ pub(crate) fn standing<'a>(
         return Standing::Unknown;
     };
     let expected = record.ready.min(replicas.desired.unwrap_or(u32::MAX));
-    if replicas.is_deploying || replicas.revision != record.revision {
+    if replicas.revision != record.revision {
         Standing::Released
     } else if replicas.steady() >= expected {
         Standing::Recovered(replicas)

@@ -12,6 +12,7 @@ use crate::observed::pods::{Owner, Pods, Resident};
 use crate::plan::known::inventory::Inventory;
 use crate::plan::known::listing::list;
 use crate::plan::known::webhooks::last_backends;
+use crate::plan::permitted::workloads::UNPROVEN;
 
 /// Describes the machine of a cluster on which NICO itself runs.
 pub fn own_host<'a>(
@@ -74,13 +75,27 @@ pub fn of<'a>(
 fn of_node(pods: &Pods, node: &str, keeps_last: bool) -> Vec<String> {
     let mut staying = last_backends(pods, node, |_| true);
     staying.retain(|it| it.reason_to_stay.is_some());
-    let is_evicted = |pod: &&Resident| staying.iter().all(|it| it.pod.uid != pod.uid);
+    let is_stuck = |pod: &&Resident| {
+        keeps_last && pod.is_ready && pods.workload_of(pod).is_some_and(|it| it.is_unproven)
+    };
+    let stuck = pods
+        .on(node)
+        .iter()
+        .filter(is_stuck)
+        .map(|it| (it, UNPROVEN.to_owned()));
+    let staying = Vec::from_iter(
+        staying
+            .iter()
+            .map(|it| (it.pod, it.to_string()))
+            .chain(stuck),
+    );
+    let is_evicted = |pod: &&Resident| staying.iter().all(|(it, _)| it.uid != pod.uid);
     let evicted = Vec::from_iter(pods.on(node).iter().filter(is_evicted));
     let (pinned, moving) = outages(pods, node, &evicted, keeps_last);
     let jobs = Vec::from_iter(evicted.iter().filter_map(|it| it.ends_job.as_ref()));
 
-    let left =
-        (staying.iter()).map(|it| format!("leaves {} running, because it {it}", it.pod.name));
+    let left = (staying.iter())
+        .map(|(pod, cause)| format!("leaves {} running, because it {cause}", pod.name));
     let effects = [
         (pinned, "takes down", "until the node is back"),
         (moving, "takes down", "until a replacement is ready"),
@@ -114,7 +129,8 @@ fn outages<'a>(
         }
         if own.iter().all(|it| it.is_pinned) {
             pinned.push(&owner.name);
-        } else if own.len() == 1 || !keeps_last {
+        } else if own.len() == 1 || !keeps_last || own.iter().all(|it| pods.shares_volume(node, it))
+        {
             moving.push(&owner.name);
         }
     }

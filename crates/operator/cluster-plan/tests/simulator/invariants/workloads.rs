@@ -8,6 +8,11 @@ use crate::world::workloads::{Admission, Pod};
 pub(crate) fn of_eviction(world: &World, number: usize, pod: &Pod) -> Result<(), String> {
     let cluster = &world.clusters[number];
     let (index, workloads) = (pod.application, &cluster.workloads);
+    if world.serves(number, pod) && workloads.applications[index].broken_after.is_some() {
+        return Err(format!(
+            "a ready Pod is evicted, and no replacement can start: {pod:?}"
+        ));
+    }
     if !world.serves(number, pod) || world.ready_replicas(number, index) > 1 {
         return Ok(());
     }
@@ -23,6 +28,7 @@ pub(crate) fn of_eviction(world: &World, number: usize, pod: &Pod) -> Result<(),
         ));
     }
     let could_serve = |other: &Pod| match &other.node {
+        _ if workloads.applications[index].shares_volume => false,
         Some(node) if other.node != pod.node && !other.is_ending() => {
             !world.hosts[node].is_broken(Component::Workload, world.now)
         }

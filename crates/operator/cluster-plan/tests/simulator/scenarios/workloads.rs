@@ -154,6 +154,28 @@ fn a_commit_under_which_pods_crash_is_rolled_back_wherever_they_land() {
     }
 }
 
+#[test]
+fn a_stuck_deployment_keeps_its_ready_pods_and_a_shared_volume_moves() {
+    let sharing = Application {
+        shares_volume: true,
+        ..application(2, 10)
+    };
+    for (workers, crash) in [(2, 7), (3, 4)] {
+        let applications = [application(3, 10), sharing.clone()];
+        let mut world = cluster_with(workers, 1, &applications, 9);
+        let workloads = &mut world.clusters[0].workloads;
+        workloads.applications[0].broken_after = Some(workloads.created);
+        workloads.pods.remove(2);
+        world
+            .apply_event(&Event::Change(0, Part::Kernel, Quality::Good))
+            .unwrap();
+        run_until(&mut world, crash, has_result);
+        let result = status(&world).history[0].result;
+        assert_eq!(result, HistoryResult::Succeeded, "{}", world.recent_log());
+        assert_eq!([0, 1].map(|it| world.ready_replicas(0, it)), [2, 2]);
+    }
+}
+
 /// What begins another rollout. The first four keep the mistake of the commit before.
 #[derive(Clone, Copy, Debug)]
 enum Interruption {

@@ -27,6 +27,10 @@ pub(crate) struct Application {
     pub(crate) admission: Admission,
     /// Whether a `PodDisruptionBudget` asks for one ready Pod.
     pub(crate) has_budget: bool,
+    /// Whether all replicas use one volume, which only one Node can attach.
+    pub(crate) shares_volume: bool,
+    /// The number of the last Pod that can start, after its user has deployed a revision that cannot.
+    pub(crate) broken_after: Option<usize>,
 }
 
 /// Whether an application is a webhook that fails closed on new Pods.
@@ -43,6 +47,7 @@ pub(crate) struct Pod {
     uid: String,
     pub(crate) application: usize,
     replica: usize,
+    number: usize,
     pub(crate) node: Option<MachineName>,
     /// The boot of the host in which its containers run, and the time at which they started.
     run: Option<(String, i64)>,
@@ -76,6 +81,21 @@ impl Workloads {
         }
     }
 
+    fn is_broken(&self, pod: &Pod) -> bool {
+        let last_good = self.applications[pod.application].broken_after;
+        last_good.is_some_and(|it| pod.number > it)
+    }
+
+    /// The Node that has attached the shared volume of a Pod's application.
+    fn attached_to(&self, pod: &Pod) -> Option<&MachineName> {
+        let shares = self.applications[pod.application].shares_volume;
+        let mut users = self
+            .pods
+            .iter()
+            .filter(|it| shares && it.application == pod.application);
+        users.find(|it| it.run.is_some())?.node.as_ref()
+    }
+
     fn running(&self, application: usize) -> impl Iterator<Item = &Pod> {
         let pods = self.pods.iter();
         pods.filter(move |it| it.application == application && it.ends_at.is_none())
@@ -107,7 +127,10 @@ impl World {
                 pod.run = pod
                     .run
                     .filter(|it| it.0 == boot && !host.is_broken(Component::Workload, now));
-                let starts = host.kubelet_works(now) && !host.is_broken(Component::Workload, now);
+                let starts = host.kubelet_works(now)
+                    && !host.is_broken(Component::Workload, now)
+                    && !workloads.is_broken(&pod)
+                    && workloads.attached_to(&pod).is_none_or(|it| it == node);
                 pod.run = pod.run.or(starts.then_some((boot, now)));
                 if workloads.applications[pod.application].has_local_volumes {
                     workloads
@@ -142,6 +165,7 @@ impl World {
                     uid: format!("app-{application}-{replica}.{}", workloads.created),
                     application,
                     replica,
+                    number: workloads.created,
                     node: None,
                     run: None,
                     ends_at: None,
@@ -169,7 +193,15 @@ impl World {
             .candidates(number, pod)
             .filter(|it| Some(*it) != except);
         let candidates = candidates.filter(|it| load(it) < workloads.room);
-        candidates.min_by_key(|it| load(it)).cloned()
+        // The user of a shared volume has given the Pods an affinity for each other.
+        let is_apart = |name: &MachineName| {
+            let mut others = workloads.running(pod.application);
+            workloads.applications[pod.application].shares_volume
+                && others.all(|it| it.node.as_ref() != Some(name))
+        };
+        candidates
+            .min_by_key(|it| (is_apart(it), load(it)))
+            .cloned()
     }
 
     fn candidates<'a>(&'a self, number: usize, pod: &Pod) -> impl Iterator<Item = &'a MachineName> {
@@ -294,12 +326,18 @@ impl World {
                 Admission::None => self.candidates(number, pod).next().is_none(),
                 _ => self.place(number, pod, None).is_none(),
             },
+            exclusive_claims: self.shared_claims(number, pod.application),
             admitted_by: (admission == Admission::OfAll)
                 .then(|| WEBHOOK.to_owned())
                 .into_iter()
                 .collect(),
             ..Resident::default()
         }
+    }
+
+    fn shared_claims(&self, number: usize, application: usize) -> BTreeSet<String> {
+        let shares = self.clusters[number].workloads.applications[application].shares_volume;
+        BTreeSet::from_iter(shares.then(|| format!("default/{application}")))
     }
 
     fn replicas(&self, number: usize, application: usize) -> Replicas {
@@ -310,7 +348,10 @@ impl World {
             state: match (&pod.node, &pod.run) {
                 _ if self.serves(number, pod) => ReplicaState::Ready,
                 (None, _) => ReplicaState::Unschedulable("no room".to_owned()),
-                (Some(node), None) if self.hosts[node].is_broken(Component::Workload, self.now) => {
+                (Some(node), None)
+                    if workloads.is_broken(pod)
+                        || self.hosts[node].is_broken(Component::Workload, self.now) =>
+                {
                     ReplicaState::Failing("it crashes".to_owned())
                 }
                 (Some(_), run) => {
@@ -321,6 +362,8 @@ impl World {
         Replicas {
             desired: workloads.applications[application].replicas.try_into().ok(),
             pods: workloads.running(application).map(replica).collect(),
+            is_unproven: workloads.applications[application].broken_after.is_some(),
+            shared_claims: self.shared_claims(number, application),
             ..Replicas::default()
         }
     }

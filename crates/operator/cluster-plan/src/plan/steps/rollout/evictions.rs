@@ -7,10 +7,10 @@ use nico_api::node_change::DrainKind;
 
 use super::{RolloutInput, recovery};
 use crate::observed::View;
-use crate::observed::pods::{Replica, ReplicaState, Resident};
+use crate::observed::pods::{Replica, ReplicaState, Replicas, Resident};
 use crate::plan::known::readiness::MachineState;
 use crate::plan::known::webhooks::{LastBackend, last_backends};
-use crate::plan::permitted::workloads::{self, Standing};
+use crate::plan::permitted::workloads::{self, Standing, UNPROVEN};
 
 /// The reason why a Pod is not evicted yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,6 +26,15 @@ impl Hold {
         Self {
             cause,
             needs_user: false,
+        }
+    }
+
+    fn for_user(cause: &str) -> Self {
+        Self {
+            cause: format!(
+                "{cause}; repair the workload, or list it in rollout.exemptFromHealthCheck"
+            ),
+            needs_user: true,
         }
     }
 }
@@ -76,7 +85,29 @@ pub(super) fn staying<'a>(
     let failing = failing.filter(|it| may_stay && fails_under_budget(view, node, it));
     let cause = "keeps failing, and its PodDisruptionBudget forbids its eviction";
     let failing = failing.map(|pod| (pod, cause.to_owned()));
-    late.chain(needed).chain(failing).collect()
+    let stuck = stuck(input, machine)
+        .into_iter()
+        .map(|pod| (pod, UNPROVEN.to_owned()));
+    late.chain(needed).chain(failing).chain(stuck).collect()
+}
+
+/// The Pods that stay because their workload's deployment is stuck, so that an eviction would lose them.
+pub(super) fn stuck<'a>(input: &RolloutInput<'a>, machine: &MachineState) -> Vec<&'a Resident> {
+    let Some((view, node)) = view_and_node(input, machine).filter(|_| !is_final(machine)) else {
+        return vec![];
+    };
+    let is_stuck = |it: &Replicas| it.is_unproven && !may_be_proven(input, it);
+    Vec::from_iter(view.pods.on(node).iter().filter(|pod| {
+        recovery::is_protected(input, machine, pod)
+            && view.pods.workload_of(pod).is_some_and(is_stuck)
+    }))
+}
+
+fn may_be_proven(input: &RolloutInput<'_>, replicas: &Replicas) -> bool {
+    replicas
+        .pods
+        .iter()
+        .any(|it| workloads::is_starting(input, it))
 }
 
 /// Whether a Pod keeps failing and cannot be evicted. By default, a budget that is not met protects even such a Pod.
@@ -127,6 +158,22 @@ pub(super) fn holds(input: &RolloutInput<'_>, machine: &MachineState) -> BTreeMa
         {
             holds.insert(pod.uid.clone(), hold);
         }
+    }
+    for pod in running
+        .iter()
+        .filter(|it| recovery::is_protected(input, machine, it))
+    {
+        let replicas = input
+            .workload
+            .view()
+            .and_then(|it| it.pods.workload_of(pod));
+        let hold = replicas
+            .filter(|it| it.is_unproven)
+            .map(|it| match may_be_proven(input, it) {
+                true => Hold::for_now(UNPROVEN.to_owned()),
+                false => Hold::for_user(UNPROVEN),
+            });
+        holds.extend(hold.map(|it| (pod.uid.clone(), it)));
     }
     // Without the webhook, the other Pods could not be replaced, and perhaps not even evicted.
     let last = webhook_pods(input, machine);
@@ -203,7 +250,8 @@ fn of_last_replica<'a>(
         return None;
     }
     // A StatefulSet replaces a Pod only while those before it are ready, so the first one stays.
-    let kept = *pods.iter().min_by_key(|it| (!it.is_pinned, &it.name))?;
+    let candidates = pods.iter().filter(|it| !view.pods.shares_volume(node, it));
+    let kept = *candidates.min_by_key(|it| (!it.is_pinned, &it.name))?;
     let mut hold = Hold::for_now(format!("is the last ready Pod of {}", record.name));
     let another_can_move = pods.iter().any(|it| it.uid != kept.uid && !it.is_pinned);
     let another_is_starting =
@@ -212,8 +260,11 @@ fn of_last_replica<'a>(
         // A Node that is being updated may bring room.
         Standing::Short(it) if it.lacks_room() => is_another_node_returning(input, node),
         Standing::Short(it) => {
-            hold.cause = format!("is the last ready Pod of its workload, and {it}");
-            hold.needs_user = it.is_overdue;
+            let cause = format!("is the last ready Pod of its workload, and {it}");
+            hold = match it.is_overdue {
+                true => Hold::for_user(&cause),
+                false => Hold::for_now(cause),
+            };
             true
         }
         Standing::Unknown | Standing::Recovered(_) | Standing::Released => false,

@@ -15,6 +15,18 @@ use crate::plan::permitted::cluster::{ClusterState, RolloutNode};
 use crate::plan::permitted::watch;
 use crate::plan::permitted::workloads::{self, IN_HANDOVER, Shortage, Standing, is_starting};
 
+/// Whether the drain of a machine answers for this Pod of a workload.
+pub(super) fn is_protected(
+    input: &RolloutInput<'_>,
+    machine: &MachineState,
+    pod: &Resident,
+) -> bool {
+    workloads::timeout(input).is_some()
+        && !machine.facts.is_down()
+        && pod.is_ready
+        && (pod.owner.iter()).any(|it| !is_exempt(&it.name, input.strategy))
+}
+
 /// The workloads that the drain of a machine has to record, each with its ready Pods there.
 pub(super) fn to_record<'a>(
     input: &RolloutInput<'a>,
@@ -24,15 +36,14 @@ pub(super) fn to_record<'a>(
     let Some(view) = input.workload.view() else {
         return by_owner;
     };
-    let is_enabled = workloads::timeout(input).is_some() && !machine.facts.is_down();
-    let is_followed = |owner: &&Owner| {
-        let replicas = view.pods.workloads.get(&owner.controller.uid);
-        is_enabled
-            && !is_exempt(&owner.name, input.strategy)
-            && replicas.is_some_and(|it| !it.is_deploying)
-    };
-    for pod in evictions::residents(input, machine).filter(|it| it.is_ready) {
-        if let Some(owner) = pod.owner.as_ref().filter(is_followed) {
+    // A Pod that stays is down while its host reboots.
+    let pods = evictions::residents(input, machine).chain(evictions::stuck(input, machine));
+    for pod in pods.filter(|it| is_protected(input, machine, it)) {
+        if let Some(owner) = pod
+            .owner
+            .as_ref()
+            .filter(|_| view.pods.workload_of(pod).is_some())
+        {
             by_owner.entry(owner).or_default().push(pod);
         }
     }
