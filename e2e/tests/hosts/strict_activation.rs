@@ -51,10 +51,12 @@ async fn a_unit_that_failed_before_undoes_no_change_and_is_named() -> Result<()>
         return Ok(());
     }
     let one = start(&[("web", WEB), ("data", DATA)]).await?;
+    let script = "[ -e /var/disk ] || { echo 'the key server is away'; false; }";
+    apply(&one, &one.push("with-a-key", script)?).await?;
     let first = current(&one)?;
     one.on_host("rm /var/disk; ! systemctl restart data")?;
     one.units(&[("web", NEWER_WEB), ("data", DATA)])?;
-    let second = one.push("second", "echo 'the key server is away'; false")?;
+    let second = one.push("second", script)?;
     let system = one.staged(&second, json!({})).await?;
 
     // The verdict is over all units; the new system stays; much is said of each that failed.
@@ -245,7 +247,7 @@ async fn a_host_that_boots_is_waited_for_so_that_new_units_start() -> Result<()>
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_part_of_the_activation_script_that_fails_is_told_and_undoes_nothing() -> Result<()> {
+async fn a_part_of_the_activation_script_that_newly_fails_undoes_the_change() -> Result<()> {
     if skipped() {
         return Ok(());
     }
@@ -259,12 +261,13 @@ async fn a_part_of_the_activation_script_that_fails_is_told_and_undoes_nothing()
     ensure!(current(&one)? == system);
     ensure!(one.by_hand(&first, "test")? == 0);
 
-    let status = apply(&one, &second).await?;
-    let remark = one.with_log(status.remark.context("a remark")?).await?;
-    ensure!(remark.contains("activation script failed"), "{remark}");
-    ensure!(remark.contains("the key server is away"), "{remark}");
+    one.configure(json!({})).await?;
+    let message = one.reason("RolledBack").await?;
+    ensure!(message.contains("activation script failed"), "{message}");
+    ensure!(message.contains("the key server is away"), "{message}");
+    ensure!(current(&one)? == first);
 
-    // So is a user who is logged in and whose systemd does not answer.
+    // A user who is logged in and whose systemd does not answer undoes nothing.
     one.on_host("mkdir -p /run/user/0")?;
     let third = one.push("third", "")?;
     let system = one.staged(&third, json!({})).await?;
@@ -272,8 +275,6 @@ async fn a_part_of_the_activation_script_that_fails_is_told_and_undoes_nothing()
     let status = apply(&one, &third).await?;
     let remark = one.with_log(status.remark.context("a remark")?).await?;
     ensure!(remark.contains("user activation for 0 failed"), "{remark}");
-    let events = events(&one).await?;
-    ensure!(!events.contains("RolledBack"), "{events}");
     Ok(())
 }
 

@@ -436,7 +436,7 @@ impl<'a> Run<'a> {
                 let rollback_enabled = self.may_roll_back();
                 (
                     record,
-                    !rollback_enabled && record.cause == Some(Cause::Units),
+                    !rollback_enabled && matches!(record.cause, Some(Cause::Units | Cause::Script)),
                 )
             }
             _ => return false,

@@ -71,6 +71,8 @@ init_state() {
   no_check='' logged=0 result=0 began=0 failure=''
   # The units before the change.
   ailing='' suspect='' jobs_before=''
+  # The parts of the activation script that fail with the change, and without it.
+  broken_parts='' ailing_parts='' again=''
   # The boot loader.
   loader='' loader_directory='' unprotected='' fallback=''
   # The wait for another process.
@@ -155,6 +157,17 @@ switch_to() {
 # Whether the last run of switch-to-configuration printed a line that starts with this text.
 switch_said() {
   tail -c "+$((logged + 1))" "$lock/log" | grep -q "^$1"
+}
+
+# Prints the parts of the activation script that failed in the last switch. The exit code 2 says so too, but any
+# failed unit replaces it with 4.
+failed_parts() {
+  switch_said 'Failed to run activate script' || [ "$result" = 2 ] || return 0
+  tail -c "+$((logged + 1))" "$lock/log" | sed -n "s/^Activation script snippet '\(.*\)' failed.*/\1/p" | grep . || echo activate
+}
+
+has_new_failed_parts() {
+  printf '%s\n' "$broken_parts" | grep . | grep -qvxF "$ailing_parts"
 }
 
 # Keeps what was said so far, for what is said later hides it: the way back says much, and
@@ -256,7 +269,13 @@ undo() {
   restore_profile
   if [ "$cause" != rebooted ] && ! is_for_next_boot && [ -n "$before" ]; then
     switch_with_token "$before" test
+    ailing_parts=$(failed_parts)
     [ "$(readlink -f "$running")" != "$before" ] || restore_units
+    # Only the way back shows whether the script fails in the running system too.
+    if [ "$cause/$again" = script/ ] && ! has_new_failed_parts && is_back; then
+      again=yes
+      return
+    fi
   fi
   if is_back; then
     [ -z "$files" ] || rm -rf "${shown_files%/*}/$files"
@@ -287,8 +306,8 @@ activate() {
   switch_with_token "$system" "$1"
   status=$?
   limit=$step_limit
-  # The exit code of a failed script is replaced by 4 if any unit has failed.
-  ! switch_said 'Failed to run activate script' || script=failed
+  broken_parts=$(failed_parts)
+  [ -z "$broken_parts" ] || script=failed
   # What the change newly wants is not started by a boot that goes on for ever.
   [ -z "$late" ] || systemctl start --no-block default.target 2>>"$lock/log"
   cause=switch
@@ -311,6 +330,9 @@ activate() {
   compare_units "$began"
   cause=units
   [ -z "$broken" ] || return
+  cause=script
+  # Undoing a return would bring back the system that has failed.
+  [ "$is_return" = yes ] || ! has_new_failed_parts || return
   cause=''
   [ "$status" != 0 ] || status=''
 }
@@ -424,11 +446,11 @@ change() {
     now=test
     [ "$rollback" = yes ] || now=$action
     if ! activate "$now"; then
-      if [ "$rollback" = no ] || [ "$cause" != units ] || ! would_abandon_etcd "$before"; then
+      if [ "$rollback" = no ] || ! contains 'units script' "$cause" || ! would_abandon_etcd "$before"; then
         undo "$cause" "$status"
         return
       fi
-      # The system is going to stay, unless the broken units have locked the host out.
+      # The system is going to stay, unless its failure has locked the host out.
       failure=$cause
     fi
     [ -z "$status" ] || keep_words
@@ -478,8 +500,8 @@ change() {
   # Some units take a moment to fail.
   if ! is_for_next_boot; then
     [ -n "$failure" ] || compare_units "$began"
-    [ -z "$broken" ] || {
-      undo units "$status"
+    [ -z "$failure$broken" ] || {
+      undo "${failure:-units}" "$status"
       return
     }
   fi
@@ -500,6 +522,7 @@ run() {
     deadline=${9:-$limit} watch=${10:-0} is_return=${11:-no} boot_seconds=${12:-0} may_reboot=${13:-no}
     restarts=${14-}
     if [ "$action" = booted ]; then check_boot && remove_stale_links ''; else change; fi
+    [ -z "$again" ] || change
     expect_login
   fi
   if [ -e "$lock/refused" ]; then

@@ -37,6 +37,7 @@ wait) [ -z "$CONFIRM" ] || mv /run/nio/activation/pending /run/nio/activation/co
   case $key in
   'firewall test') echo '-A INPUT -j DROP' >/run/rules ;;
   'flawed test') exit 2 ;;
+  'old test') [ ! -e /run/old-is-flawed ] || exit 2 ;;
   'broken test' | 'broken switch') exit 1 ;;
   esac
   ;;

@@ -100,7 +100,7 @@ state locked-out idle login=awaited 'change a firewall'
 state locked-out-with-passphrase locked-out login=awaited 'mkdir -p /sys/block/dm-0/dm; echo CRYPT-LUKS2-0-root >/sys/block/dm-0/dm/uuid'
 state logged-in locked-out record.state=rolled-back 'guard login'
 state failed idle record.state=failed 'change a broken no 0 test'
-state kept idle record.state=kept 'confirmed a flawed'
+state kept idle record.state=kept 'touch /run/old-is-flawed; confirmed a flawed'
 state without-kernel idle reboot=no 'confirmed a new'
 state booted idle "awaited=$store-kernel" 'confirmed a kernel yes 0; boot kernel'
 state trial-armed idle trial=armed 'confirmed a kernel'
@@ -178,6 +178,9 @@ unconfirmed_return() {
 unconfirmed_return old old
 unconfirmed_return firewall new
 unconfirmed_return next new
+
+restore idle && confirmed a flawed
+has_only old || problem "a script that newly fails is not rolled back: $(cat /test/report /test/errors)"
 
 restore rebooted-in-return && guard confirm a 600
 has_only old || problem "a return is not kept after a power cut: $(cat /test/report /test/errors)"

@@ -110,6 +110,8 @@ pub enum Cause {
     Switch,
     /// Units failed that were healthy before the activation.
     Units,
+    /// A part of the activation script failed, and is not known to fail in the running system.
+    Script,
     /// The running system cannot switch to the new one without a reboot, and deferring the
     /// activation to the next boot was not allowed.
     Refused,
@@ -137,6 +139,7 @@ impl Cause {
             "not-confirmed" => Self::NotConfirmed,
             "switch" => Self::Switch,
             "units" => Self::Units,
+            "script" => Self::Script,
             "refused" => Self::Refused,
             "check" => Self::Check,
             "profile" => Self::Profile,
@@ -175,6 +178,7 @@ impl Record {
             },
             Some(Cause::Switch) => format!("switch-to-configuration exited with code {status}"),
             Some(Cause::Units) => format!("{} failed", self.broken.join(", ")),
+            Some(Cause::Script) => SCRIPT_FAILED.to_owned(),
             Some(Cause::Refused) => {
                 "the running system cannot switch to the new system without a reboot".to_owned()
             }
@@ -199,7 +203,8 @@ impl Record {
             }
             None => "the host did not report a cause".to_owned(),
         };
-        let script = self.has_script_failed.then(|| SCRIPT_FAILED.to_owned());
+        let script = (self.has_script_failed && self.cause != Some(Cause::Script))
+            .then(|| SCRIPT_FAILED.to_owned());
         let lost = (!self.lost.is_empty()).then(|| {
             format!(
                 "units did not come back with the rollback: {}",
