@@ -182,7 +182,7 @@ impl Run<'_> {
             .map_err(|error| StepError::Preflight(error.to_string()))?;
         let facts = facts::parse(&output.stdout)
             .map_err(|error| StepError::Preflight(error.to_string()))?;
-        let mut summary = install::preflight(machine, &facts)?;
+        let summary = install::preflight(machine, &facts)?;
         let seen = inspect_disks(&session, layout).await?;
         install::layout::check(layout, Facts::new(Some(&facts)), &seen)?;
         let script = install::prerequisites::script(layout);
@@ -192,12 +192,9 @@ impl Run<'_> {
             .map_err(|error| StepError::Preflight(error.to_string()))?;
         let output = String::from_utf8_lossy(&output.stdout);
         install::prerequisites::check(layout, Facts::new(Some(&facts)), &output)?;
-        if let Some(uninspected) = seen.uninspected() {
-            summary = format!("{summary}; not inspected: {uninspected}");
-        }
         // A user who asks to repeat a recorded installation already knows what is on the disk.
         if self.progress.status().full_install_started_time.is_none() {
-            self.refuse_occupied(&seen, &facts)?;
+            self.refuse_occupied(&seen, layout, &facts)?;
         }
         let (host_key, proof) = (session.host_key().clone(), session.proof());
         session.close().await;
@@ -212,7 +209,12 @@ impl Run<'_> {
 
     /// Refuses to erase an installation that is not recorded in this configuration's status, unless the
     /// user has explicitly allowed erasing it.
-    fn refuse_occupied(&self, seen: &Disks, facts: &Map<String, Value>) -> Result<(), Refusal> {
+    fn refuse_occupied(
+        &self,
+        seen: &Disks,
+        layout: &Layout,
+        facts: &Map<String, Value>,
+    ) -> Result<(), Refusal> {
         let name_of = |uid: &str| {
             let all = self.reconciler.store.state();
             let mut all = all.iter().filter_map(|object| object.0.as_ref().ok());
@@ -224,6 +226,7 @@ impl Run<'_> {
             &CheckInput {
                 configuration: self.configuration,
                 machine: &self.attempt.machine,
+                devices: &layout.devices,
                 facts,
                 name_of,
                 now: clock::now(),

@@ -25,7 +25,7 @@ pub(in super::super) const COMMAND: &str = "sh -c 'if unshare -m true 2>/dev/nul
 /// Maximum length of a string read from a disk, in characters.
 const MAX_TEXT: usize = 100;
 
-/// Maximum number of findings that are kept, regardless of the size of the output.
+/// Maximum number of disks that are kept, regardless of the size of the output.
 const MAX_FINDINGS: usize = 64;
 
 /// The one-line marker file that NICO writes to a disk that it installs.
@@ -107,6 +107,17 @@ pub(super) struct Partition {
     pub(super) label: String,
 }
 
+/// A device that is not blank, and that could not be inspected.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Uninspected {
+    /// The device name of the disk.
+    pub(super) disk: String,
+    /// The device and the kind of its contents, for messages.
+    pub(super) description: String,
+    /// The UUID of its contents, or empty if unknown.
+    pub(super) uuid: String,
+}
+
 /// The result of inspecting a machine's disks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in super::super) struct Disks {
@@ -114,8 +125,7 @@ pub(in super::super) struct Disks {
     pub(super) uptime: i64,
     /// The disks that have a marker or a system.
     pub(super) disks: Vec<Disk>,
-    /// The devices that could not be inspected, each with its type.
-    pub(super) uninspected: Vec<String>,
+    pub(super) uninspected: Vec<Uninspected>,
     /// The partitions that have a label.
     pub(super) partitions: Vec<Partition>,
     /// The device name of the disk for each requested path that exists.
@@ -123,9 +133,14 @@ pub(in super::super) struct Disks {
 }
 
 impl Disks {
-    /// Lists the devices that could not be inspected, for messages.
-    pub(in super::super) fn uninspected(&self) -> Option<String> {
-        (!self.uninspected.is_empty()).then(|| self.uninspected.join(", "))
+    /// The devices that could not be inspected, on the disks with these paths. A path that does not exist yet may lead to
+    /// any disk, because the installer may name them differently.
+    pub(super) fn uninspected_on(&self, paths: &[String]) -> Vec<&Uninspected> {
+        let may_be_on = |it: &&Uninspected| {
+            let mut disks = paths.iter().map(|path| self.devices.get(path));
+            disks.any(|disk| disk.is_none_or(|disk| *disk == it.disk))
+        };
+        self.uninspected.iter().filter(may_be_on).collect()
     }
 
     /// Parses the output of [`script`]. Returns `None` if it is truncated.
@@ -156,11 +171,12 @@ impl Disks {
                         });
                     }
                 }
-                ["unseen", _, device, kind] if findings.uninspected.len() < MAX_FINDINGS => {
-                    let (device, kind) = (text(device), text(kind));
-                    findings
-                        .uninspected
-                        .push(format!("{device} ({})", describe_type(&kind)));
+                ["unseen", disk, device, kind, uuid @ ..] => {
+                    findings.uninspected.push(Uninspected {
+                        disk: text(disk),
+                        description: format!("{} ({})", text(device), describe_type(&text(kind))),
+                        uuid: text(&uuid.concat()),
+                    });
                 }
                 ["partition", disk, name, label] => findings.partitions.push(Partition {
                     disk: text(disk),

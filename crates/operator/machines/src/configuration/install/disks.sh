@@ -3,7 +3,7 @@
 #   uptime  SECONDS
 #   mark    DISK  CHANGED  CONTENT          an installation by NICO
 #   system  DISK  SINCE  running|present  NAME
-#   unseen  DISK  DEVICE  TYPE              what could not be looked at
+#   unseen  DISK  DEVICE  TYPE  UUID        what could not be looked at
 #   partition  DISK  DEVICE  LABEL
 #   device  DISK  PATH                      for each path in the variable `devices` that exists
 #   end
@@ -144,7 +144,14 @@ for path in /sys/class/block/*; do
         row unseen "$disk" "$name" 'no program blkid'
         continue
     fi
-    type=$(blkid -c /dev/null "$device" | sed -n 's/.* TYPE="\([^"]*\)".*/\1/p')
+    # blkid says nothing about a device that it cannot read, as about a blank one.
+    if ! head -c 512 "$device" >/dev/null; then
+        row unseen "$disk" "$name" unreadable
+        continue
+    fi
+    tags=$(blkid -c /dev/null "$device")
+    type=$(printf '%s\n' "$tags" | sed -n 's/.* TYPE="\([^"]*\)".*/\1/p')
+    uuid=$(printf '%s\n' "$tags" | sed -n 's/.* UUID="\([^"]*\)".*/\1/p')
     case $type in
         '' | iso9660 | udf | squashfs | vfat | exfat | swap) ;;
         ext2 | ext3 | ext4 | xfs | btrfs | f2fs)
@@ -157,10 +164,10 @@ for path in /sys/class/block/*; do
                 fi
                 umount /tmp
             else
-                row unseen "$disk" "$name" "$type"
+                row unseen "$disk" "$name" "$type" "$uuid"
             fi
             ;;
-        *) row unseen "$disk" "$name" "$type" ;;
+        *) row unseen "$disk" "$name" "$type" "$uuid" ;;
     esac
 done
 

@@ -94,7 +94,7 @@ impl Installer {
         let uevent = "DEVTYPE=partition\nPARTN=1\nPARTNAME=disk-main-root\n";
         fs::write(at("sys/devices/sda/sda1/uevent"), uevent).unwrap();
         symlink("sda1", at("dev/the disk's link")).unwrap();
-        let copy = "cp -a /dev/null /dev/loop* \"$1\" && cp -a \"$2\" \"$1/sda1\"";
+        let copy = "cp -a /dev/null /dev/loop* \"$1\" && cp -a \"$2\" \"$1/sda1\" && cp -a /dev/zero \"$1/sda\"";
         let shell = [Path::new("-c"), Path::new(copy), Path::new("sh")];
         run("sh", &[&shell[..], &[&at("dev"), &partition.0]].concat());
         Some(Self {
@@ -147,7 +147,7 @@ fn an_unmounted_disk_is_inspected_without_writing_to_it() {
     };
     let before = installer.image();
     let seen = installer.inspect(COMMAND);
-    assert_eq!(seen.uninspected, Vec::<String>::new());
+    assert_eq!(seen.uninspected, []);
     let disk = seen.disks.iter().find(|disk| disk.name == "sda").unwrap();
     let marker = disk.markers[0].1.as_ref().unwrap();
     assert_eq!(marker.to_string(), "u 2026-01-31T12:00:00Z default/web");
@@ -171,7 +171,8 @@ fn without_a_mount_namespace_uninspected_devices_are_reported() {
         return;
     };
     let seen = installer.inspect("sh -s");
-    assert_eq!(seen.uninspected, ["sda1 (ext4)"]);
+    let uninspected = seen.uninspected.iter().map(|it| &it.description);
+    assert_eq!(Vec::from_iter(uninspected), ["sda1 (ext4)"]);
 }
 
 #[test]

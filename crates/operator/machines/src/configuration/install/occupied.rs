@@ -3,7 +3,10 @@
 //! An object whose status records no installation may be new, or it may have lost its status
 //! because it was restored from a backup, copied to another cluster or recreated. The disks are
 //! therefore checked too. A system is protected if NICO installed it, or if it was installed after
-//! the machine was first probed. Any other system may be erased.
+//! the machine was first probed. Any other system may be erased. A disk that cannot be inspected may have a
+//! protected one.
+
+use std::collections::BTreeSet;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
@@ -28,7 +31,8 @@ use super::{describe_disk, format_time, repeat_annotation};
 pub(in super::super) struct Occupied {
     /// One description for each installation that was found.
     disks: Vec<String>,
-    /// The annotation value that permits the installation: the time of the newest finding.
+    /// The annotation value that permits the installation: the time of the newest finding, and the UUIDs of
+    /// what could not be inspected. So it never permits erasing a later installation.
     annotation: String,
 }
 
@@ -36,6 +40,8 @@ pub(in super::super) struct Occupied {
 pub(in super::super) struct CheckInput<'a, N> {
     pub(in super::super) configuration: &'a NixosConfiguration,
     pub(in super::super) machine: &'a Machine,
+    /// The paths of the layout's disks.
+    pub(in super::super) devices: &'a [String],
     /// Freshly gathered facts.
     pub(in super::super) facts: &'a Map<String, Value>,
     /// Looks up the namespace and name of a NixosConfiguration by its `uid`.
@@ -47,7 +53,7 @@ pub(in super::super) struct CheckInput<'a, N> {
 ///
 /// # Errors
 /// Returns [`Occupied`] if a protected installation exists, unless the `repeat-full-install`
-/// annotation is set to the time of the newest protected installation.
+/// annotation has the value that the error names.
 pub(in super::super) fn check<N>(seen: &Disks, input: &CheckInput<'_, N>) -> Result<(), Occupied>
 where
     N: Fn(&str) -> Option<String>,
@@ -56,7 +62,7 @@ where
     let first_probe = first_probe(input.machine);
     let booted = input.now - SignedDuration::from_secs(seen.uptime);
     for disk in &seen.disks {
-        let disk_name = disk_name(disk, input.facts);
+        let disk_name = disk_name(&disk.name, input.facts);
         for (changed, marker) in &disk.markers {
             let system = disk.systems.first().map(|system| system.name.as_str());
             let owner = installer(marker.as_ref(), input);
@@ -93,14 +99,26 @@ where
             }
         }
     }
-    let Some(newest) = found.iter().map(|(since, _)| *since).max() else {
+    let uninspected = seen.uninspected_on(input.devices);
+    if found.is_empty() && uninspected.is_empty() {
         return Ok(());
-    };
-    let annotation = format_time(&Time(newest));
+    }
+    let newest = found.iter().map(|(since, _)| *since).max();
+    let uuids = BTreeSet::from_iter(uninspected.iter().map(|it| {
+        let plain = it.uuid.chars().filter(char::is_ascii_alphanumeric);
+        String::from_iter(plain.take(8))
+    }));
+    let time = newest.or(first_probe.filter(|_| uuids.contains("")));
+    let time = time.map(|it| format_time(&Time(it)));
+    let annotation = Vec::from_iter(time.into_iter().chain(uuids)).join("_");
     if repeat_annotation(input.configuration) == Some(annotation.as_str()) {
         return Ok(());
     }
-    let disks = found.into_iter().map(|(_, sentence)| sentence).collect();
+    let mut disks = Vec::from_iter(found.into_iter().map(|(_, sentence)| sentence));
+    disks.extend(uninspected.iter().map(|it| {
+        let (disk, device) = (disk_name(&it.disk, input.facts), &it.description);
+        format!("{disk} has {device}, which NICO cannot inspect")
+    }));
     Err(Occupied { disks, annotation })
 }
 
@@ -120,16 +138,15 @@ fn is_new(system: &System, disk: &Disk, first_probe: Timestamp, booted: Timestam
     system.since > first_probe && !was_seen
 }
 
-fn disk_name(disk: &Disk, facts: &Map<String, Value>) -> String {
+fn disk_name(name: &str, facts: &Map<String, Value>) -> String {
     let known = facts
         .get("storage")
         .and_then(|storage| storage.get("disks")?.as_array());
-    let is_same_disk =
-        |known: &&Value| known.get("name").and_then(Value::as_str) == Some(&disk.name);
+    let is_same_disk = |known: &&Value| known.get("name").and_then(Value::as_str) == Some(name);
     match known.into_iter().flatten().find(is_same_disk) {
         Some(known) => format!("the disk {}", describe_disk(known)),
-        None if disk.name.is_empty() => "the disk of the running system".to_owned(),
-        None => format!("the disk {}", disk.name),
+        None if name.is_empty() => "the disk of the running system".to_owned(),
+        None => format!("the disk {name}"),
     }
 }
 
@@ -220,6 +237,7 @@ mod tests {
         let input = CheckInput {
             configuration: &web(annotation),
             machine: &machine(first_probe.map(at)),
+            devices: &["/dev/disk/by-id/a".to_owned()],
             facts: facts.as_object().unwrap(),
             name_of: |uid: &str| (uid == "known").then(|| "default/old".to_owned()),
             now: at(12),
@@ -354,11 +372,31 @@ mod tests {
     }
 
     #[test]
-    fn blank_disks_may_be_erased() {
-        assert_eq!(refusal("", Some(1), None), None);
-        assert_eq!(
-            refusal("unseen\tsda\tsda1\tcrypto_LUKS\n", Some(1), None),
-            None
+    fn a_disk_of_the_layout_that_cannot_be_inspected_is_occupied() {
+        let (own, other) = (
+            "device\tsda\t/dev/disk/by-id/a\n",
+            "device\tsdb\t/dev/disk/by-id/a\n",
         );
+        let luks = |uuid: &str| format!("unseen\tsda\tsda1\tcrypto_LUKS\t{uuid}\n");
+        for (layout, found, annotation, advised) in [
+            (own, String::new(), None, None),
+            (own, luks("0123-4567-89"), None, Some("01234567")),
+            (own, luks("0123-4567-89"), Some("01234567"), None),
+            (
+                own,
+                luks("abcd-ef01-23"),
+                Some("01234567"),
+                Some("abcdef01"),
+            ),
+            (own, luks(""), Some(""), Some("2026-01-31T01:00:00Z_")),
+            (other, luks("0123-4567-89"), None, None),
+            ("", luks("0123-4567-89"), None, Some("01234567")),
+        ] {
+            let message = refusal(&format!("{layout}{found}"), Some(1), annotation);
+            let value = message.as_ref().and_then(|it| it.rsplit('=').next());
+            assert_eq!(value, advised, "{layout}{found}");
+            let cause = "serial S6 has sda1 (encrypted), which NICO cannot inspect";
+            assert!(message.is_none_or(|it| it.contains(cause)));
+        }
     }
 }
