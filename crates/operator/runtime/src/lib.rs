@@ -25,6 +25,7 @@ pub mod bursts;
 pub mod category;
 pub mod causes;
 pub mod context;
+pub mod deletion;
 pub mod events;
 pub mod files;
 pub mod finalizers;

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use k8s_openapi::api::core::v1::Namespace;
-use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
 use kube::core::DeserializeGuard;
-use kube::{Api, CustomResourceExt, Resource, ResourceExt};
+use kube::{Api, Resource, ResourceExt};
 use nico_api::KubernetesCluster;
+use nico_runtime::deletion;
 
 use crate::observed::{Observed, OtherCluster};
 use crate::plan::promotion;
@@ -21,37 +20,13 @@ impl Observer {
         &self,
         namespace: &str,
     ) -> Result<bool, ObserveError> {
-        let namespaces: Api<Namespace> = Api::all(self.client.clone());
-        match futures::try_join!(
-            namespaces.get_metadata(namespace),
-            self.is_definition_deleted()
-        ) {
-            Ok((namespace, is_definition_deleted)) => {
-                Ok(namespace.metadata.deletion_timestamp.is_some() || is_definition_deleted)
-            }
+        match deletion::is_indirect::<KubernetesCluster>(&self.client, namespace, self.is_limited)
+            .await
+        {
             // `nico plan` changes nothing, and works without these permissions.
             Err(_) if self.hosts.is_none() => Ok(false),
-            Err(error) => Err(reading("the cluster's namespace and CRD")(error)),
+            result => result.map_err(reading("the cluster's namespace and CRD")),
         }
-    }
-
-    /// No Role can grant access to a CRD. Everyone may read the discovery document, from which Kubernetes removes the verb
-    /// `create` while it deletes the CRD.
-    async fn is_definition_deleted(&self) -> kube::Result<bool> {
-        if !self.is_limited {
-            let definitions: Api<CustomResourceDefinition> = Api::all(self.client.clone());
-            let definition = definitions
-                .get_metadata(KubernetesCluster::crd_name())
-                .await?;
-            return Ok(definition.metadata.deletion_timestamp.is_some());
-        }
-        let (version, plural) = (
-            KubernetesCluster::api_version(&()),
-            KubernetesCluster::plural(&()),
-        );
-        let kinds = self.client.list_api_group_resources(&version).await?;
-        let clusters = kinds.resources.iter().find(|kind| kind.name == plural);
-        Ok(!clusters.is_some_and(|kind| kind.verbs.iter().any(|verb| verb == "create")))
     }
 
     /// Returns the `uids` that do not belong to an existing cluster.

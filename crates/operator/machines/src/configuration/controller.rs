@@ -169,7 +169,7 @@ pub(crate) async fn run(
     metrics.watch(store.clone());
     let reconciler = Arc::new(Reconciler {
         nix: Nix::new(settings.nix(), metrics.clone()),
-        observer: Observer::new(client, mirrors),
+        observer: Observer::new(client, mirrors, context.namespaces().is_limited()),
         workspaces,
         access,
         locks,

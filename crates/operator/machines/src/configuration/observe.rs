@@ -12,10 +12,11 @@ use nico_api::reason::ConfigurationReason;
 use nico_api::{KubernetesCluster, Machine, NixosConfiguration};
 use nico_git::Credentials;
 use nico_runtime::category::{Categorized, Category};
+use nico_runtime::deletion;
 
 use super::desired::{Blocker, Desired, Purpose, Request, reconcile_at};
 use super::files::{self, Missing};
-use super::plan::removal::{lacks_approval, stops_kubernetes_first};
+use super::plan::removal::{is_cluster_member, lacks_approval, stops_kubernetes_first};
 use crate::claim::{self, Holder};
 use crate::git::{Freshness, Mirrors};
 
@@ -34,12 +35,16 @@ pub(super) struct Observed {
     pub(super) desired: Option<Result<Desired, Blocker>>,
     /// The state after a reset, while the cluster waits for that system to be staged.
     pub(super) reset: Option<Desired>,
+    /// Whether a standalone configuration is deleted only with its namespace or its CRD.
+    pub(super) is_deleted_indirectly: bool,
 }
 
 /// Reads the inputs of reconciles.
 pub(super) struct Observer {
     pub(super) client: Client,
     pub(super) mirrors: Mirrors,
+    /// Whether the operator has rights only in some namespaces.
+    is_limited: bool,
     /// The last seen trigger of each object, by UID. A new trigger bypasses the cached Git lookup.
     seen: Mutex<HashMap<String, Trigger>>,
 }
@@ -49,10 +54,11 @@ pub(super) struct Observer {
 type Trigger = (Option<i64>, Option<String>);
 
 impl Observer {
-    pub(super) fn new(client: Client, mirrors: Mirrors) -> Self {
+    pub(super) fn new(client: Client, mirrors: Mirrors, is_limited: bool) -> Self {
         Self {
             client,
             mirrors,
+            is_limited,
             seen: Mutex::default(),
         }
     }
@@ -93,7 +99,16 @@ impl Observer {
                 .filter(|machine| claim::holder(machine, name) == Holder::This),
             _ => None,
         };
+        let is_deleted_indirectly = is_deleted
+            && !is_cluster_member(&configuration)
+            && deletion::is_indirect::<NixosConfiguration>(
+                &self.client,
+                namespace,
+                self.is_limited,
+            )
+            .await?;
         let desired = match (&machine, purpose(&configuration)) {
+            _ if is_deleted_indirectly => None,
             // Stopping Kubernetes must not wait for an unresponsive Git server.
             (Some(machine), _) if stops_kubernetes_first(&configuration, machine) => None,
             (Some(machine), Some(purpose)) => {
@@ -120,6 +135,7 @@ impl Observer {
             previous_machine,
             desired,
             reset,
+            is_deleted_indirectly,
         }))
     }
 

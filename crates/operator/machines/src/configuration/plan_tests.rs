@@ -45,6 +45,7 @@ fn observed() -> Observed {
     configuration.metadata.finalizers = Some(vec![CONFIGURATION_FINALIZER.to_owned()]);
     Observed {
         reset: None,
+        is_deleted_indirectly: false,
         desired: Some(Ok(desired(&configuration, Purpose::Install, 'a'))),
         configuration,
         machine: Some(Machine::default()),

@@ -5,6 +5,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
+use kube::api::DeleteParams;
+use kube::{Api, CustomResourceExt};
 use nico_api::nixos_configuration::Outcome;
 use nico_api::nixos_configuration::conditions::{READY, STALLED};
 use nico_api::{NixosConfiguration, condition};
@@ -165,6 +168,29 @@ async fn without_a_removal_flake_files_are_removed_once_the_host_is_reachable() 
     tokio::task::block_in_place(|| lab.sandbox.host_mut("m").unwrap().power_on()).unwrap();
     wait_until_deleted(&lab.cluster.configurations(), "web").await;
     assert_eq!(lab.on_host("find /var/lib/nio -type f -o -type l"), "");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deleting_the_crd_leaves_the_system_and_its_files_on_the_host() {
+    let Some(lab) = Lab::start().await else {
+        return;
+    };
+    let cluster = &lab.cluster;
+    cluster.secret("join", "token", TOKEN).await;
+    let _operator = cluster.operator();
+    let files = json!({"additionalFiles": [file("secret", &json!({}))]});
+    cluster.configuration("web", "m", files).await;
+    cluster.wait_for_reason("web", "Applied").await;
+    let state = || lab.on_host("readlink /run/current-system; cat /var/lib/nio/files/secret");
+    let before = state();
+    let definitions = Api::<CustomResourceDefinition>::all(cluster.machines().into_client());
+    let name = NixosConfiguration::crd_name();
+    definitions
+        .delete(name, &DeleteParams::default())
+        .await
+        .unwrap();
+    wait_until_deleted(&definitions, name).await;
+    assert_eq!(state(), before);
 }
 
 #[tokio::test(flavor = "multi_thread")]

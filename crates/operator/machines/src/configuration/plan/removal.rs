@@ -61,7 +61,14 @@ pub(super) fn plan(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) 
         };
         Plan::of(vec![release, Action::RemoveFinalizer])
     };
-    if let Some(cause) = machine.duplicate().or(machine.other_server()) {
+    let indirectly = observed
+        .is_deleted_indirectly
+        .then_some("its namespace or its CRD was deleted");
+    if let Some(cause) = machine
+        .duplicate()
+        .or(machine.other_server())
+        .or(indirectly)
+    {
         let name = configuration.name_any();
         let release = Action::Release {
             machine: machine.clone(),
@@ -185,7 +192,7 @@ fn is_on_host(configuration: &NixosConfiguration) -> bool {
         || configuration.annotations().contains_key(RESTORED)
 }
 
-fn is_cluster_member(configuration: &NixosConfiguration) -> bool {
+pub(in super::super) fn is_cluster_member(configuration: &NixosConfiguration) -> bool {
     configuration.labels().contains_key(CLUSTER) || configuration.owning_cluster().is_some()
 }
 
