@@ -2280,7 +2280,6 @@ spec:
                         enum:
                         - Refused
                         - RollbackRefused
-                        - AllowedByOrder
                         type: string
                     required:
                     - downgrade

@@ -2798,7 +2798,6 @@ spec:
                         enum:
                         - Refused
                         - RollbackRefused
-                        - AllowedByOrder
                         type: string
                     required:
                     - downgrade
@@ -4942,10 +4941,10 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
-  # A cluster that is deleted together with its CRD does not reset its hosts.
+  # An object that is deleted together with its CRD resets no host.
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
-    resourceNames: [kubernetesclusters.nico.homystack.com]
+    resourceNames: [kubernetesclusters.nico.homystack.com, nixosconfigurations.nio.homystack.com]
     verbs: [get]
   # Detects an operator that holds a Lease in another namespace, and the namespaces that others have claimed.
   - apiGroups: [coordination.k8s.io]

@@ -99,11 +99,10 @@ pub struct VersionChange {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum VersionVerdict {
     /// The change waits for `rollout.allowVersion`.
+    #[serde(alias = "AllowedByOrder")]
     Refused,
     /// The change waits for `nico rollback --allow-downgrade`.
     RollbackRefused,
-    /// The change goes ahead only because `rollout.order` is set.
-    AllowedByOrder,
 }
 
 impl VersionChange {
@@ -112,16 +111,11 @@ impl VersionChange {
         let Self {
             machine, from, to, ..
         } = self;
-        let verb = if self.verdict == VersionVerdict::AllowedByOrder {
-            "will"
-        } else {
-            "would"
-        };
         let (change, risk) = match self.downgrade {
             true => ("downgraded", "may corrupt its etcd data"),
             false => ("upgraded", "is more than one minor version"),
         };
-        format!("{machine} {verb} be {change} from Kubernetes {from} to {to}, which {risk}")
+        format!("{machine} would be {change} from Kubernetes {from} to {to}, which {risk}")
     }
 
     /// The next step for a user.
@@ -132,9 +126,6 @@ impl VersionChange {
             VersionVerdict::RollbackRefused => {
                 "run `nico rollback` with --allow-downgrade to proceed anyway, or with --cancel"
                     .to_owned()
-            }
-            VersionVerdict::AllowedByOrder => {
-                format!("remove `rollout.order` to stop this, or confirm it with {setting}")
             }
         }
     }

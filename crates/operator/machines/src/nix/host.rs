@@ -9,6 +9,7 @@
 pub(crate) mod cluster;
 #[cfg(test)]
 mod guard_tests;
+pub(crate) mod kubernetes;
 #[cfg(test)]
 mod loader_tests;
 mod scripts;

@@ -21,8 +21,6 @@ pub struct Order {
     pub first: RolloutOrder,
     /// The reason, worded to follow "because".
     pub why: String,
-    /// An unsupported change of the version that goes ahead only because the order is fixed.
-    pub warning: Option<VersionChange>,
 }
 
 /// Decides which role is updated first. `so_far` is the order that this rollout has used until now.
@@ -55,18 +53,23 @@ pub fn decide(
             ..refused.clone()
         });
     }
-    let refused = changes.iter().find_map(|it| it.2.as_ref());
+    if let Some(refused) = changes.iter().find_map(|it| it.2.as_ref()) {
+        return Err(refused.clone());
+    }
+    let is_minor_upgrade = changes
+        .iter()
+        .any(|(from, to, _)| to.minor() > from.minor());
     let upgrade = changes.iter().find(|(from, to, _)| to > from);
     let upgrade =
         upgrade.map(|(from, to, _)| format!("Kubernetes is upgraded from {from} to {to}"));
-    let (first, why) = match (refused, &upgrade, so_far) {
+    let (first, why) = match (&upgrade, so_far) {
+        (Some(upgrade), _) if is_minor_upgrade => (ControlPlaneFirst, upgrade.as_str()),
         // In the other order, the setting would not take effect.
         _ if configured != Auto && members.iter().any(|it| it.has_old_settings) => {
             (ControlPlaneFirst, NEW_SETTINGS)
         }
         _ if configured != Auto => (configured, "rollout.order requires it"),
-        (Some(refused), ..) => return Err(refused.clone()),
-        (_, Some(upgrade), _) => (ControlPlaneFirst, upgrade.as_str()),
+        (Some(upgrade), _) => (ControlPlaneFirst, upgrade.as_str()),
         _ if members.iter().any(|member| member.has_old_token) => (ControlPlaneFirst, NEW_TOKEN),
         _ if members.iter().any(|it| !settings::effects(it).is_empty()) => {
             (ControlPlaneFirst, NEW_SETTINGS)
@@ -74,19 +77,11 @@ pub fn decide(
         _ if !changes.is_empty() => (WorkersFirst, "this is not a Kubernetes upgrade"),
         // The versions are read from the Nodes of the machines that await their update. Those Nodes may be
         // missing briefly, which must not change the order.
-        (.., Some(so_far)) => (so_far, "the rollout started in this order"),
-        (.., None) => (WorkersFirst, "the Kubernetes version is unknown"),
+        (_, Some(so_far)) => (so_far, "the rollout started in this order"),
+        (_, None) => (WorkersFirst, "the Kubernetes version is unknown"),
     };
     let why = why.to_owned();
-    let warning = refused.cloned().map(|it| VersionChange {
-        verdict: VersionVerdict::AllowedByOrder,
-        ..it
-    });
-    Ok(Order {
-        first,
-        why,
-        warning,
-    })
+    Ok(Order { first, why })
 }
 
 /// The change of the machine's version, if Kubernetes does not support it.

@@ -352,21 +352,13 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
     }
     let in_progress = nodes.iter().filter(|node| node.stage.is_in_progress());
     let state = state::of(&planner.cluster, &planner.blocked, failure, order.as_ref());
-    let version_change = order
-        .clone()
-        .and_then(|it| it.map_or_else(Some, |it| it.warning));
+    let version_change = order.clone().and_then(Result::err);
     let order = order.and_then(Result::ok);
     RolloutPlan {
         in_progress: in_progress.map(|it| it.machine.machine.clone()).collect(),
         remarks: order
             .iter()
             .flat_map(|order| turns::remarks(&planner.cluster, order))
-            .chain(
-                order
-                    .iter()
-                    .flat_map(|it| &it.warning)
-                    .map(ToString::to_string),
-            )
             .chain(health::remarks(&planner.cluster))
             .chain(drain::remarks(input))
             .chain(crate::plan::known::settings::restarts(input.machines))

@@ -2,9 +2,7 @@
 
 use nico_api::explanation::{Level, Notice};
 use nico_api::kubernetes_cluster::conditions::{MACHINES_SELECTED, SOURCE_RESOLVED};
-use nico_api::kubernetes_cluster::{
-    Awaited, BlockerStatus, Change, OutageCause, Phase, VersionVerdict,
-};
+use nico_api::kubernetes_cluster::{Awaited, BlockerStatus, Change, OutageCause, Phase};
 use nico_api::reason::{BlockerClass, BlockerReason, ClusterReason as Reason};
 use nico_api::stored;
 
@@ -25,7 +23,6 @@ pub(super) fn notices(subject: &Subject<'_>, of_machines: &[Notice]) -> Vec<Noti
         }
     }
     notices.extend(unreadable_record(subject));
-    notices.extend(unconfirmed_version(subject));
     notices
 }
 
@@ -47,19 +44,6 @@ fn unreadable_record(subject: &Subject<'_>) -> Option<Notice> {
         cause: blocker.cause().to_owned(),
         machines: Vec::from_iter(blocker.machine.clone()),
         next_step: stored::Kind::advice_for(blocker.cause()).to_owned(),
-        ..Notice::default()
-    })
-}
-
-fn unconfirmed_version(subject: &Subject<'_>) -> Option<Notice> {
-    let change = subject.report.rollout.as_ref()?.version_change.as_ref()?;
-    (change.verdict == VersionVerdict::AllowedByOrder).then(|| Notice {
-        level: Level::Warning,
-        reason: "VersionChangeUnconfirmed".to_owned(),
-        what: "`rollout.order` lets an unsupported version change through".to_owned(),
-        cause: change.risk(),
-        commit: subject.report.target().map(str::to_owned),
-        next_step: sentence(&change.advice()),
         ..Notice::default()
     })
 }

@@ -41,6 +41,7 @@ impl Run<'_> {
         let (nix, system) = (&self.reconciler.nix, &built.system);
         let (unchanged, mut differences) = (self.attempt.changes_nothing(system), None);
         let (mut changes, mut restart) = (vec![], None);
+        let mut kubernetes_version = nix.kubernetes_version(system, &self.redactor).await;
         if !unchanged {
             let session = self.connect().await?;
             let (shipment, host) = self.assess(built, &session).await?;
@@ -50,6 +51,9 @@ impl Run<'_> {
             if let Some(role) = self.attempt.machine.label(ROLE) {
                 let [old, new] = host::cluster::settings_of(&session, system).await?;
                 restart = settings::restart(&old, &new);
+                if kubernetes_version.is_none() {
+                    kubernetes_version = host::kubernetes::version(&session, system).await?;
+                }
                 if role == "control-plane" {
                     changes = settings::changes(&old, &new);
                 }
@@ -65,7 +69,7 @@ impl Run<'_> {
             commit: self.attempt.desired.commit.to_string(),
             system_path: system.to_string(),
             configuration_hash: Some(self.attempt.desired.configuration_hash.clone()),
-            kubernetes_version: nix.kubernetes_version(system, &self.redactor).await,
+            kubernetes_version,
         })
     }
 

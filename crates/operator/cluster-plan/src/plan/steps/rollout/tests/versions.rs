@@ -109,7 +109,7 @@ fn skipping_a_minor_version_or_downgrading_the_control_plane_is_refused() {
             &[member(line)],
             None,
         );
-        assert!(explicit.unwrap().warning.unwrap().risk().contains(word));
+        assert!(explicit.unwrap_err().risk().contains(word));
         let target = line.rsplit(' ').next().unwrap();
         for (allowed, goes_ahead) in [
             (target, true),
@@ -122,9 +122,21 @@ fn skipping_a_minor_version_or_downgrading_the_control_plane_is_refused() {
                 allow_version: Some(allowed.to_owned()),
                 ..RolloutStrategy::default()
             };
-            let warning = decide(&strategy, None, &[member(line)], None).map(|it| it.warning);
-            assert_eq!(warning.ok(), goes_ahead.then_some(None), "{line} {allowed}");
+            let order = decide(&strategy, None, &[member(line)], None);
+            assert_eq!(order.is_ok(), goes_ahead, "{line} {allowed}");
         }
+    }
+}
+
+#[test]
+fn a_fixed_order_gives_no_kubelet_a_newer_minor_version_than_the_api_servers() {
+    use RolloutOrder::{ControlPlaneFirst, WorkersFirst};
+    for (line, expected) in [
+        ("w-01 v1.30.1 1.31.0", ControlPlaneFirst),
+        ("w-01 v1.30.1 1.30.2", WorkersFirst),
+    ] {
+        let order = decide(&ordered(WorkersFirst), None, &[member(line)], None);
+        assert_eq!(order.unwrap().first, expected, "{line}");
     }
 }
 
@@ -160,6 +172,7 @@ fn only_a_new_version_on_a_serving_control_plane_node_waits_for_a_backup() {
     ] {
         let mut case = Case::of(&[line]);
         case.strategy.order = RolloutOrder::WorkersFirst;
+        case.strategy.allow_version = Some(version.to_owned());
         case.awaited_backup = Some("etcd is being backed up first");
         let machine = &mut case.members[0];
         machine.configuration = member(&format!("cp-01 - {version}")).configuration;
