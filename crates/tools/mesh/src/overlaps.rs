@@ -73,8 +73,8 @@ fn notice((cluster, network): &Subject, overlaps: &[&Overlap]) -> Notice {
                 name => format!("cluster {name}"),
             };
             format!(
-                "the pod ranges of {cluster} overlap this cluster's in network {network}, so each \
-                 receives packets for the other's Pods: {both}; give one of the clusters another \
+                "the pod ranges of {cluster} overlap this cluster's in network {network}, so no \
+                 new rule is written for them: {both}; give one of the clusters another \
                  pod range (k3s: --cluster-cidr)"
             )
         }

@@ -274,19 +274,26 @@ impl Plan {
 /// What is to be done.
 pub fn plan(observed: &Observed, policy: &Policy, now: Timestamp) -> Plan {
     let desired = desired::desired(observed, policy, now);
-    let ours: Vec<&Rule> = ours(&observed.rules).collect();
+    let rules = overlap::with_owners(observed, policy);
+    let ours: Vec<&Rule> = ours(&rules).collect();
     let matched = matching::matched(&desired, &ours);
     let surplus = surplus::surplus(observed, &desired, &matched, &ours);
 
     let mut plan = Plan {
-        overlaps: overlap::overlaps(&desired.wanted, &observed.rules),
+        overlaps: overlap::overlaps(&desired.wanted, &rules),
         ..Plan::default()
     };
     for network in &observed.networks {
         plan.rules.entry(network.clone()).or_default();
     }
     for (wanted, found) in desired.wanted.iter().zip(&matched.found) {
+        let is_routed = found
+            .iter()
+            .any(|it| it.rule.is_on && it.rule.range == Some(wanted.cidr));
+        let is_taken = !is_routed && overlap::is_taken(wanted, &plan.overlaps);
         let state = match found {
+            None if is_taken => RuleState::Missing,
+            Some(_) if is_taken => RuleState::Drifted,
             None => {
                 plan.actions.push(Action::Create(wanted.clone()));
                 RuleState::Missing

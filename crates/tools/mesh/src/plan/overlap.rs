@@ -1,13 +1,47 @@
 //! Rules of others whose range overlaps one of ours.
 
-use std::collections::{BTreeMap, HashMap};
+use std::borrow::Cow;
+use std::collections::{BTreeMap, HashMap, HashSet};
 
-use super::{Overlap, Wanted};
+use super::{Observed, Overlap, Policy, Wanted};
 use crate::names::{IpNet, NetworkName, NodeName};
+use crate::ownership::node_of;
 use crate::records::{Owner, Rule};
 
 /// Our ranges in a network, and whose they are.
 type Ranges<'a> = BTreeMap<IpNet, &'a NodeName>;
+
+/// Clusters without a name mark their rules alike. There, the rule of a live host that is no Node is another cluster's.
+pub(super) fn with_owners<'a>(observed: &'a Observed, policy: &Policy) -> Cow<'a, [Rule]> {
+    let mut rules = Cow::from(&observed.rules);
+    if policy.cluster.name().is_some() {
+        return rules;
+    }
+    let is_node = |name: &str| observed.nodes.contains_key(name);
+    let hosts = observed.hosts.iter().filter(|it| !is_node(&it.name));
+    let hosts: HashSet<_> = hosts.map(|it| it.id).collect();
+    let members = observed.members.iter();
+    let members = members.filter(|it| it.is_live && hosts.contains(&it.host));
+    let outside: HashSet<_> = members.map(|it| it.id).collect();
+    for rule in rules.to_mut() {
+        if matches!(rule.owner, Owner::Us { .. })
+            && rule.nodes.iter().any(|(it, _)| outside.contains(it))
+            && !node_of(&rule.name).is_some_and(is_node)
+        {
+            rule.owner = Owner::OtherCluster("".into());
+        }
+    }
+    rules
+}
+
+/// Whether a rule for this range would take packets from the Pods of another cluster, or give them ours.
+pub(super) fn is_taken(wanted: &Wanted, overlaps: &[Overlap]) -> bool {
+    overlaps.iter().any(|it| {
+        it.cluster.is_some()
+            && it.network == wanted.network
+            && (it.range.contains(&wanted.cidr) || wanted.cidr.contains(&it.range))
+    })
+}
 
 /// Two ranges overlap only if one contains the other.
 pub(super) fn overlaps(wanted: &[Wanted], rules: &[Rule]) -> Vec<Overlap> {

@@ -508,3 +508,19 @@ fn apply(observed: &mut Observed, actions: &[Action], number: &mut u128) {
         }
     }
 }
+
+#[test]
+fn without_a_name_the_rule_of_a_live_host_outside_is_neither_deleted_nor_overlapped() {
+    for (is_live, range, writes) in [
+        (true, "10.42.1.0/24", 0),
+        (true, "10.43.1.0/24", 1),
+        (false, "10.43.1.0/24", 2),
+    ] {
+        let mut world = of_nodes(1)
+            .host(2, "other", &[21])
+            .member(21, |it| it.is_live = is_live)
+            .rule(102, "other", 0, 1, 21, range);
+        world.policy.cluster = Cluster::default();
+        assert_eq!(world.actions().len(), writes, "{is_live} {range}");
+    }
+}

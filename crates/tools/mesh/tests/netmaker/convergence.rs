@@ -348,12 +348,12 @@ async fn trouble(seed: u64) {
         ("net", "10.42.1.0/24", "mine"),
         (
             "net",
-            "10.42.2.0/24",
+            "10.52.2.0/24",
             "Managed by kaput-not (DO NOT EDIT): index=0",
         ),
         (
             "other",
-            "10.42.3.0/24",
+            "10.52.3.0/24",
             "Managed by kaput-not (DO NOT EDIT): cluster=test2 index=0",
         ),
         ("other", "0.0.0.0/0", ""),

@@ -28,7 +28,7 @@ async fn warning(client: &Client) -> Event {
 }
 
 #[tokio::test]
-async fn clusters_with_the_same_pod_range_are_both_warned_and_keep_their_rules() {
+async fn the_second_cluster_with_a_pod_range_is_warned_and_writes_no_rule() {
     let (first, second) = tokio::join!(Lab::start(), Lab::start());
     let netmaker = &first.netmaker;
     for (lab, node) in [(&first, "a-1"), (&second, "b-1")] {
@@ -47,22 +47,21 @@ async fn clusters_with_the_same_pod_range_are_both_warned_and_keep_their_rules()
     };
     let parts = Parts { settings, ..parts };
     let of_second = tokio::spawn(nico_mesh::run(second.context(shutdown.clone()), parts));
-    for (lab, node, other) in [
-        (&second, "b-1", "cluster test"),
-        (&first, "a-1", "cluster second"),
-    ] {
-        let event = warning(&lab.client).await;
-        let about = event.regarding.and_then(|node| node.name);
-        assert_eq!(about.as_deref(), Some(node));
-        let note = event.note.unwrap_or_default();
-        assert!(
-            note.contains(other) && note.contains("10.42.1.0/24"),
-            "{note}"
-        );
-    }
+    let event = warning(&second.client).await;
+    let about = event.regarding.and_then(|node| node.name);
+    assert_eq!(about.as_deref(), Some("b-1"));
+    let note = event.note.unwrap_or_default();
+    assert!(
+        note.contains("cluster test") && note.contains("10.42.1.0/24"),
+        "{note}"
+    );
+    netmaker.add_host("b-2", &["net"]);
+    second.add_node("b-2", &cidrs(2, false)).await;
+    let has_free_range = |lab: &Lab| format!("{:?}", lab.rules()).contains("10.42.2.0/24");
     first
-        .eventually("the rules of both", |lab| lab.rules().len() == 2)
+        .eventually("the rule for a free range", has_free_range)
         .await;
+    assert_eq!(first.rules().len(), 2);
     shutdown.cancel();
     of_first.await.unwrap();
     of_second.await.unwrap().unwrap();
