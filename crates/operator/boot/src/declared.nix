@@ -77,6 +77,9 @@ let
     "boot.initrd.availableKernelModules".modules =
       names (initrd.availableKernelModules or [ ]) ++ names (initrd.kernelModules or [ ]);
     "boot.initrd.luks.devices".luks = builtins.mapAttrs (_: it: text (it.device or null)) luks;
+    "boot.initrd.clevis".hasClevis =
+      (initrd.clevis.enable or false) || (initrd.clevisLuksAskpass.enable or false);
+    "boot.initrd.systemd.tpm2.enable".hasTpm = usesSystemd && (initrd.systemd.tpm2.enable or true);
     "boot.initrd.services.lvm.enable".lvm = !usesSystemd || (initrd.services.lvm.enable or true);
     "boot.swraid.enable".raid = boot.swraid.enable or null;
     "networking.hostId".hostId = config.networking.hostId or null;
@@ -88,6 +91,7 @@ let
         || (initrd.systemd.root or null) == "gpt-auto"
         || (luks == { } && (initrd.systemd.contents or { }) ? "/etc/crypttab")
         || mentions [ "cryptsetup" "mdadm" "vgchange" "lvchange" "losetup" ];
+      runsClevis = mentions [ "clevis" ];
       createsDevices =
         (initrd.systemd.repart.enable or false)
         || mentions [ "mkfs" "disko" "parted" "sgdisk" "sfdisk" "zfs create" "zfs clone" "zfs rename" "zfs rec" ];

@@ -33,6 +33,11 @@ pub struct Declared {
     pub(crate) modules: Option<Vec<String>>,
     /// The encrypted device of each LUKS volume that the initrd opens.
     pub(crate) luks: Option<BTreeMap<String, String>>,
+    pub(crate) has_clevis: Option<bool>,
+    /// Whether a command of the initrd mentions Clevis.
+    pub(crate) runs_clevis: Option<bool>,
+    /// Whether the initrd can use a TPM token of systemd.
+    pub(crate) has_tpm: Option<bool>,
     pub(crate) lvm: Option<bool>,
     pub(crate) raid: Option<bool>,
     pub(crate) host_id: Option<String>,

@@ -165,6 +165,12 @@ impl<'a> Facts<'a> {
         self.text("nixos.diskUnlock") == Some("automatic")
     }
 
+    /// Returns whether the boot of the host has to unlock a LUKS volume.
+    #[doc(hidden)]
+    pub fn has_encrypted_disks(self) -> bool {
+        self.text("nixos.diskUnlock").is_some()
+    }
+
     /// Returns whether the host has a TPM 2.0.
     #[doc(hidden)]
     pub fn has_tpm(self) -> bool {

@@ -31,6 +31,7 @@ impl Stack<'_> {
             return Vec::new();
         };
         let mut problems = Vec::from_iter(self.check_layer(name, device));
+        problems.extend(self.check_token(name, device));
         for driver in device
             .drivers
             .iter()
@@ -93,6 +94,26 @@ impl Stack<'_> {
         };
         let fix = settings::layer(self.facts, name)?;
         Some(Problem::warning(kind, message, fix).proven_if(is_proven && !self.may_open_anything()))
+    }
+
+    /// NICO reboots a host with a token unattended, so a system that does not use it would wait for a passphrase.
+    fn check_token(&self, name: &str, device: &Device) -> Option<Problem> {
+        let declared = self.declared;
+        let (token, fix) = match device.token.as_deref()? {
+            "clevis" if !declared.has_clevis? && declared.runs_clevis != Some(true) => {
+                ("Clevis", "boot.initrd.clevisLuksAskpass.enable = true;")
+            }
+            "tpm" if !declared.has_tpm? => ("TPM", "boot.initrd.systemd.tpm2.enable = true;"),
+            _ => return None,
+        };
+        let message = format!(
+            "{} is on {name}, whose {token} token the initrd does not use; to type a passphrase, remove the token",
+            self.path
+        );
+        Some(
+            Problem::warning(Kind::Luks, message, fix.to_owned())
+                .proven_if(!self.may_open_anything()),
+        )
     }
 
     /// Checks that a file system on `/dev/mapper/<volume>` uses the name under which the initrd opens the volume.

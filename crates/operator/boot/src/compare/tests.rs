@@ -108,6 +108,24 @@ fn a_system_whose_settings_cannot_be_read_is_refused() {
 }
 
 #[test]
+fn the_initrd_must_use_the_token_of_a_volume() {
+    let [clevis, tpm, none] = ["clevis", "tpm", "passphrase"]
+        .map(|it| format!("{LUKS}boot\tunlocked\tnvme0n1p2\t{it}\nboot\tend\n"));
+    check(&[
+        (
+            &clevis,
+            json!({"hasClevis": false, "hasTpm": true}),
+            "Luks!",
+        ),
+        (&clevis, json!({"hasClevis": true, "hasTpm": false}), ""),
+        (&clevis, json!({"hasClevis": false, "runsClevis": true}), ""),
+        (&tpm, json!({"hasClevis": true, "hasTpm": false}), "Luks!"),
+        (&tpm, json!({"hasClevis": false, "hasTpm": true}), ""),
+        (&none, json!({"hasClevis": false, "hasTpm": false}), ""),
+    ]);
+}
+
+#[test]
 fn a_luks_volume_must_be_opened_by_any_of_its_paths_or_by_hand() {
     let other = "/dev/disk/by-partlabel/b-nvme0n1";
     check(&[

@@ -91,6 +91,8 @@
     for controller in "$path"/device/nvme*; do [ ! -L "$controller" ] || drivers "$name" "$controller"; done
   done
 
+  for device in $(luks_devices); do say unlocked "${device##*/}" "$(unlock_method "$device")"; done
+
   set --
   for link in /dev/* /dev/*/* /dev/disk/*/* /dev/disk/*/*/*; do
     case $link in /dev/block/* | /dev/fd/* | /dev/shm/* | /dev/disk/by-diskseq/*) continue ;; esac

@@ -141,6 +141,9 @@ impl Facts {
                     ("mapped", [name, uuid, discards]) => {
                         device.layer = mapped(name, uuid, discards);
                     }
+                    ("unlocked", [method]) if *method != "passphrase" => {
+                        device.token = Some((*method).to_owned());
+                    }
                     ("raid", [level]) => {
                         let is_redundant = !["raid0", "linear"].contains(level);
                         device.layer = Layer::Raid { is_redundant };

@@ -34,6 +34,8 @@ pub struct Device {
     pub number: String,
     /// What the device does with the devices below it.
     pub layer: Layer,
+    /// The token with which the LUKS volume on it unlocks by itself: `clevis` or `tpm`.
+    pub(crate) token: Option<String>,
     /// The kernel names of the devices directly below it.
     pub lower: Vec<String>,
     /// The drivers of a disk and of the controllers through which it is attached.

@@ -86,12 +86,12 @@ pub fn is_rollout_in_progress(observed: &Observed, now: Timestamp) -> bool {
             .any(|(_, view)| view.operations.iter().copied().any(is_open))
 }
 
-/// The hosts that unlock their disks by themselves, while a change may reboot one of them.
+/// The hosts with encrypted disks, while a change may reboot one of them.
 #[doc(hidden)]
 pub fn unlocks_to_test(observed: &Observed, now: Timestamp) -> Vec<MachineName> {
     let is_tested = |name: &&MachineName| {
         let machine = &observed.machines[*name];
-        machine.facts().unlocks_itself()
+        machine.facts().has_encrypted_disks()
             && machine.is_discoverable()
             && observed.configuration_of(name).is_some()
     };

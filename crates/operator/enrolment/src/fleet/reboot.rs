@@ -50,7 +50,7 @@ impl Fleet {
         match cluster {
             Some(cluster) => self.reboot_node(&machine, &cluster).await?,
             None => {
-                if !force && machine.facts().unlocks_itself() {
+                if !force && machine.facts().has_encrypted_disks() {
                     let problem = self.run(&machine, &encryption::test_script()).await?;
                     if !problem.trim().is_empty() {
                         return Err(refusal(name, &printable(problem.trim())));

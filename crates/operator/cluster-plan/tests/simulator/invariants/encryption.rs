@@ -25,7 +25,7 @@ pub(super) fn of_plan(
                 && staged.any(|it| it.differences.is_none() && !it.unchanged)
         })
     };
-    match begun.find(|it| observed.machines[it].facts().unlocks_itself() && may_reboot(it)) {
+    match begun.find(|it| observed.machines[it].facts().has_encrypted_disks() && may_reboot(it)) {
         Some(machine) => Err(format!(
             "{machine} may reboot, and could not unlock its disk"
         )),

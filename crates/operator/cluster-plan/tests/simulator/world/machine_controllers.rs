@@ -308,7 +308,7 @@ impl World {
         let is_encrypted = self.is_tang_up.is_some();
         let is_known = self.machines.get(name).is_none_or(|machine| {
             machine.facts().machine_id() == Some(&fact)
-                && machine.facts().unlocks_itself() == is_encrypted
+                && machine.facts().has_encrypted_disks() == is_encrypted
                 && machine.facts().boot_id() == Some(&boot_id)
         });
         if !is_known {

@@ -194,11 +194,13 @@ fn the_module_binds_a_file_that_unlocks_while_any_server_is_up() {
         "{problem}"
     );
 
-    // A token of systemd counts unless it needs a PIN, or works only in the initrd.
+    // A token of systemd counts unless it needs a PIN, or works only in the initrd or with this kernel.
     run("cryptsetup token remove --token-id 0 disk").unwrap();
     for (pin, pcr, method) in [
         (true, 7, "passphrase"),
         (false, 15, "passphrase"),
+        (false, 9, "passphrase"),
+        (false, 14, "tpm"),
         (false, 7, "tpm"),
     ] {
         let token = json!({"type": "systemd-tpm2", "keyslots": ["1"], "tpm2-pin": pin, "tpm2-pcrs": [0, pcr]});
@@ -210,4 +212,33 @@ fn the_module_binds_a_file_that_unlocks_while_any_server_is_up() {
             .unwrap()
             .contains("the TPM does not unlock")
     );
+}
+
+#[test]
+fn only_a_volume_that_the_boot_asks_for_counts() {
+    let directory = TempDir::new().unwrap();
+    for (mounted_at, crypttab, initrd, unit, is_later) in [
+        ("/data", "data /dev/sdb1 /etc/data.key", 0, "active", true),
+        (
+            "/data",
+            "data /dev/sdb1 none discard,noauto",
+            0,
+            "active",
+            true,
+        ),
+        ("/data", "data /dev/sdb1 none discard", 1, "inactive", false),
+        ("/data", "data /dev/sdb1", 1, "active", false),
+        ("/data", "other /dev/sdb1 /etc/data.key", 1, "active", false),
+        ("/data", "", 1, "inactive", true),
+        ("/data", "", 0, "inactive", false),
+        ("/nix", "data /dev/sdb1 /etc/data.key", 1, "inactive", false),
+    ] {
+        let script = format!(
+            r#"lsblk() {{ echo {mounted_at}; }}
+            awk() {{ echo '{crypttab}' | command awk "$1" "$2" "$3"; }}
+            systemctl() {{ [ "$1" = show ] && echo {initrd} || echo {unit}; }}
+            opens_later data"#
+        );
+        assert_eq!(run(&directory, &script).is_ok(), is_later, "{script}");
+    }
 }
