@@ -57,7 +57,7 @@ pub struct Owner {
 pub struct Replicas {
     /// The number that its owner wants, if the kind tells. It is 0 once the controller is deleted.
     pub desired: Option<u32>,
-    /// A text that changes when the owner deploys the workload.
+    /// A text that changes when the owner deploys the workload; empty if the controller could not be read.
     pub revision: String,
     /// Whether an evicted Pod would return in another revision, of which no Pod is ready.
     pub is_unproven: bool,

@@ -61,8 +61,12 @@ pub(super) async fn read(
                 ..Replicas::default()
             });
         }
-        // The Pods alone tell enough about a kind whose API does not work.
-        Err(kube::Error::Api(_) | kube::Error::Discovery(_)) => Default::default(),
+        // The Pods alone tell enough about a custom kind whose API does not work.
+        Err(kube::Error::Api(_) | kube::Error::Discovery(_))
+            if controller.api_version != "apps/v1" =>
+        {
+            Default::default()
+        }
         Err(error) => return Err(error),
     };
     let pods = Api::<Pod>::namespaced(client.clone(), &controller.namespace);

@@ -57,8 +57,9 @@ unwell_units() {
   now=$(seconds_since_boot)
   properties=Id,LoadState,ActiveState,SubState,Type,TriggeredBy,Result,ExecMainStatus,NRestarts
   properties=$properties,InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic
-  # systemd takes long to describe a unit, and most are devices, mounts and slices.
-  { systemctl show --no-pager --state=failed,activating,deactivating,running --property="$properties" '*' 2>/dev/null && echo; } | {
+  # A systemd that does not answer counts as a failure of its own unit.
+  shown=$(show_busy_units || { sleep 3 && show_busy_units; }) || { echo 'failed init.scope 0' && return; }
+  printf '%s\n\n' "$shown" | {
     clear_properties
     while IFS= read -r line; do
       case $line in
@@ -74,6 +75,11 @@ unwell_units() {
       esac
     done
   }
+}
+
+# systemd takes long to describe a unit, and most are devices, mounts and slices.
+show_busy_units() {
+  systemctl show --no-pager --state=failed,activating,deactivating,running --property="$properties" '*' 2>/dev/null
 }
 
 print_unit() {

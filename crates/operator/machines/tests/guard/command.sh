@@ -36,6 +36,7 @@ wait) [ -z "$CONFIRM" ] || mv /run/nio/activation/pending /run/nio/activation/co
     sed 's|.*|menuentry x {\nlinux k init=&/init\n}|' >/boot/grub/grub.cfg
   case $key in
   'firewall test') echo '-A INPUT -j DROP' >/run/rules ;;
+  'next test') [ ! -e /run/next-mutes-systemd ] || : >/run/mute ;;
   'flawed test') exit 2 ;;
   'old test') [ ! -e /run/old-is-flawed ] || exit 2 ;;
   'broken test' | 'broken switch') exit 1 ;;
@@ -72,7 +73,7 @@ sh)
   PATH=$outer exec "$INTERPRETER" "$@"
   ;;
 'systemctl reboot' | reboot) : >/test/reset ;;
-'systemctl show') [ "$2" != --property=UserspaceTimestampMonotonic ] || echo 0 ;;
+'systemctl show') [ ! -e /run/mute ] && { [ "$2" != --property=UserspaceTimestampMonotonic ] || echo 0; } ;;
 grub-editenv) if [ "$2" = set ]; then echo "$3"; fi >"$1" ;;
 ip) [ -e /run/no-network ] || echo 'eth0 UP default via 192.0.2.1' ;;
 iptables-save) echo '-A INPUT -j nixos-fw' && { [ ! -e /run/rules ] || cat /run/rules; } ;;

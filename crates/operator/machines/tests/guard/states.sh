@@ -182,6 +182,9 @@ unconfirmed_return next new
 restore idle && confirmed a flawed
 has_only old || problem "a script that newly fails is not rolled back: $(cat /test/report /test/errors)"
 
+restore idle && touch /run/next-mutes-systemd && confirmed a next
+has_only old || problem "a system whose systemd does not answer is kept: $(cat /test/report /test/errors)"
+
 restore rebooted-in-return && guard confirm a 600
 has_only old || problem "a return is not kept after a power cut: $(cat /test/report /test/errors)"
 restore idle && KILL='wait' is_return=yes change a next

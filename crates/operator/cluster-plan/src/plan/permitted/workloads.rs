@@ -77,7 +77,8 @@ pub(crate) fn standing<'a>(
         return Standing::Unknown;
     };
     let expected = record.ready.min(replicas.desired.unwrap_or(u32::MAX));
-    if replicas.revision != record.revision {
+    let is_known = !replicas.revision.is_empty() && !record.revision.is_empty();
+    if is_known && replicas.revision != record.revision {
         Standing::Released
     } else if replicas.steady() >= expected {
         Standing::Recovered(replicas)

@@ -364,7 +364,8 @@ impl World {
             pods: workloads.running(application).map(replica).collect(),
             is_unproven: workloads.applications[application].broken_after.is_some(),
             shared_claims: self.shared_claims(number, application),
-            ..Replicas::default()
+            // Now and then, the controller's object cannot be read.
+            revision: if self.now % 4 == 0 { "" } else { "1" }.to_owned(),
         }
     }
 }
