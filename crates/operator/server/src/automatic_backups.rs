@@ -91,31 +91,41 @@ impl BackupSource {
 fn matters(change: &Change) -> bool {
     let logins = format!("/secrets/{}/{}", login::NAMESPACE, login::PREFIX);
     let is_secret = change.key.starts_with("/secrets/") && !change.key.starts_with(&logins);
-    let essence = |value: &[u8]| {
-        let object: Value = serde_json::from_slice(value).ok()?;
-        let metadata = &object["metadata"];
-        let paused = &metadata["annotations"][labels::PAUSED];
-        // These two make the copies on other nodes outdated.
-        let mut conditions = object["status"]["conditions"]
-            .as_array()
-            .into_iter()
-            .flatten();
-        let runs_nico = conditions.any(|it| it["type"] == RUNS_NICO);
-        let etcd_backup = &object["status"]["location"];
-        let essence = json!([
-            runs_nico,
-            etcd_backup,
-            object["spec"],
-            object["data"],
-            metadata["labels"],
-            paused,
-            deployed(&object["status"])
-        ]);
-        metadata["ownerReferences"].is_null().then_some(essence)
-    };
+    let essence = |value: &[u8]| essence(&serde_json::from_slice(value).ok()?);
     (is_secret || change.key.contains(".homystack.com/"))
         && change.before.as_ref().and_then(|it| essence(&it.value))
             != change.after.as_deref().and_then(essence)
+}
+
+fn essence(object: &Value) -> Option<Value> {
+    let (metadata, status) = (&object["metadata"], &object["status"]);
+    // The status of a cluster repeats the failures of the objects that it owns.
+    metadata["ownerReferences"].as_null()?;
+    let mut annotations = metadata["annotations"]
+        .as_object()
+        .cloned()
+        .unwrap_or_default();
+    annotations.remove(labels::SYNCED_COMMIT);
+    let history = status["history"].as_array().into_iter().flatten();
+    let failures = history.filter(|it| it["result"] == "Failed");
+    let failures = Vec::from_iter(failures.map(|it| &it["startedAt"]));
+    // These two make the copies on other nodes outdated.
+    let mut conditions = status["conditions"].as_array().into_iter().flatten();
+    let runs_nico = conditions.any(|it| it["type"] == RUNS_NICO);
+    let etcd_backup = &status["location"];
+    Some(json!([
+        runs_nico,
+        etcd_backup,
+        object["spec"],
+        object["data"],
+        metadata["labels"],
+        annotations,
+        deployed(status),
+        failures,
+        status["rollout"]["failure"]["attempt"],
+        status["promotion"]["lastRequest"],
+        status["authority"],
+    ]))
 }
 
 /// Identifies the systems that a cluster has last deployed, whichever commits have named them since.
@@ -212,6 +222,28 @@ async fn upload(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_failure_a_rollback_and_a_pause_are_worth_a_backup() {
+        let annotated = |key: &str| json!({"metadata": {"annotations": {key: "a"}}});
+        for (object, matters) in [
+            (annotated(labels::ROLLBACK), true),
+            (annotated(labels::PAUSED), true),
+            (annotated(labels::MAINTENANCE), true),
+            (annotated(labels::SYNCED_COMMIT), false),
+            (
+                json!({"status": {"rollout": {"failure": {"attempt": "a"}}}}),
+                true,
+            ),
+            (json!({"status": {"history": [{"result": "Failed"}]}}), true),
+            (
+                json!({"status": {"history": [{"result": "InProgress"}]}}),
+                false,
+            ),
+        ] {
+            assert_eq!(essence(&object) != essence(&json!({})), matters, "{object}");
+        }
+    }
 
     #[test]
     fn only_a_commit_that_changes_a_system_is_worth_a_backup() {

@@ -8,13 +8,13 @@ use k8s_openapi::api::coordination::v1::Lease;
 use kube::api::{ListParams, Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
 use nico_api::labels::{
-    ADOPTED, CLUSTER, CLUSTER_CONTROLLER, JOIN_TARGET, KUBECONFIGS, PAUSED_AFTER_RESTORE,
-    REPEAT_FULL_INSTALL, RESTORED, SERVER_MOVE,
+    CLUSTER, CLUSTER_CONTROLLER, KUBECONFIGS, PAUSED_AFTER_RESTORE, REPEAT_FULL_INSTALL,
+    SERVER_MOVE,
 };
 use nico_api::operator::LEASE;
 use nico_api::{KubernetesCluster, NixosConfiguration};
 use nico_apiserver::storage::Stored;
-use nico_clusters::plan::configuration::without_user_fields;
+use nico_clusters::plan::configuration::held;
 use nico_clusters::plan::readiness::has_run;
 use serde_json::{Map, Value, json};
 
@@ -183,19 +183,8 @@ async fn hold_configurations(client: &Client) -> kube::Result<()> {
     Ok(())
 }
 
-/// Leaves a configuration as the cluster would create it for a running machine of which it has no record.
 async fn hold(client: &Client, stale: &NixosConfiguration) -> kube::Result<()> {
     let name = stale.name_any();
-    let mut held = NixosConfiguration::new(&name, without_user_fields(&stale.spec));
-    (held.spec.hold, held.spec.full_install) = (true, false);
-    held.metadata.labels.clone_from(&stale.metadata.labels);
-    held.metadata
-        .owner_references
-        .clone_from(&stale.metadata.owner_references);
-    let annotations = held.annotations_mut();
-    annotations.clone_from(stale.annotations());
-    annotations.retain(|key, _| [ADOPTED, JOIN_TARGET].contains(&&**key));
-    annotations.insert(RESTORED.to_owned(), "true".to_owned());
     let api = Api::<NixosConfiguration>::namespaced(
         client.clone(),
         &stale.namespace().unwrap_or_default(),
@@ -203,7 +192,7 @@ async fn hold(client: &Client, stale: &NixosConfiguration) -> kube::Result<()> {
     api.patch(
         &name,
         &PatchParams::apply(CLUSTER_CONTROLLER).force(),
-        &Patch::Apply(held),
+        &Patch::Apply(held(stale)),
     )
     .await?;
     let no_status = Patch::Merge(json!({"status": null}));

@@ -15,6 +15,7 @@ mod proven;
 mod rare;
 mod remediation;
 mod repairs;
+mod restored_server;
 mod stops;
 mod upkeep;
 mod workloads;

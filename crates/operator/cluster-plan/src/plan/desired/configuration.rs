@@ -306,6 +306,25 @@ pub fn without_user_fields(existing: &NixosConfigurationSpec) -> NixosConfigurat
     }
 }
 
+/// A configuration from a backup of the server, as the cluster would create it for a running machine of which it has no
+/// record. It keeps a failure, so that the rejected system is not activated again.
+pub fn held(stale: &NixosConfiguration) -> NixosConfiguration {
+    let mut held = NixosConfiguration::new(&stale.name_any(), without_user_fields(&stale.spec));
+    (held.spec.hold, held.spec.full_install) = (true, false);
+    held.metadata.labels.clone_from(&stale.metadata.labels);
+    (held.metadata.owner_references).clone_from(&stale.metadata.owner_references);
+    let annotations = held.annotations_mut();
+    annotations.clone_from(stale.annotations());
+    annotations.retain(|key, _| [labels::ADOPTED, labels::JOIN_TARGET].contains(&&**key));
+    annotations.insert(labels::RESTORED.to_owned(), "true".to_owned());
+    let record = nico_api::node_change::NodeChange {
+        failure: nico_api::node_change::NodeChange::without_previous(stale).failure,
+        ..Default::default()
+    };
+    record.write_to(&mut held);
+    held
+}
+
 /// The owner reference for the objects that a cluster creates. `None` only for a cluster that the
 /// API server never stored.
 pub fn owner(cluster: &KubernetesCluster) -> Option<OwnerReference> {
