@@ -1759,6 +1759,40 @@ spec:
                   type: string
                 description: Name of each Machine's NixosConfiguration, keyed by the name of the Machine.
                 type: object
+              authority:
+                description: The CA by which NICO recognizes the cluster.
+                nullable: true
+                properties:
+                  keys:
+                    description: >-
+                      Short hashes of its public keys. A CA that has one of them is the same, renewed
+                      or rotated.
+                    items:
+                      type: string
+                    type: array
+                  other:
+                    description: >-
+                      Another CA that serves in its place, which means that the cluster has lost its
+                      data.
+                    nullable: true
+                    properties:
+                      incarnation:
+                        description: Its hash, as in `status.incarnation` of an EtcdBackup.
+                        type: string
+                      lastBackup:
+                        description: The last good backup with the cluster's own CA.
+                        nullable: true
+                        type: string
+                      machine:
+                        description: The Machine that has it.
+                        type: string
+                    required:
+                    - incarnation
+                    - machine
+                    type: object
+                required:
+                - keys
+                type: object
               blockers:
                 description: Blockers that currently delay updates, reboots, removals and joins.
                 items:
@@ -2520,6 +2554,12 @@ spec:
                       Deployments that the other cluster began before this time are older than
                       `commit`.
                     format: date-time
+                    nullable: true
+                    type: string
+                  passedOver:
+                    description: >-
+                      The deployment that had passed its soak when a user promoted another commit. It
+                      is not promoted again.
                     nullable: true
                     type: string
                   pendingCommit:

@@ -170,10 +170,13 @@ async fn format_1_gets_a_backup_and_is_migrated_whole_wherever_that_is_killed() 
     ensure!(kills >= 8, "{kills}");
 
     for day in 1..=9 {
-        fs::write(
-            laptop.path(&format!("data/backups/daily-2020-01-0{day}.jsonl")),
-            "",
-        )?;
+        // Those from a wrong clock go first.
+        for year in [2020, 2200] {
+            fs::write(
+                laptop.path(&format!("data/backups/daily-{year}-01-0{day}.jsonl")),
+                "",
+            )?;
+        }
     }
     let (server, _) = laptop.serve().await?;
     laptop

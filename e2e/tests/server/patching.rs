@@ -97,7 +97,7 @@ pub(super) fn list_packages(laptop: &Laptop) -> Result<()> {
     laptop.expect("machines packages linux --below 1000", 3, "below 1000")?;
     laptop.expect(
         "machines packages k3 --below 2",
-        0,
+        1,
         "no machine has a package named k3; there are k3s",
     )?;
     let host = laptop.sandbox()?.host("w-04").context("no w-04")?;

@@ -11,7 +11,8 @@ use crate::output::Screen;
 ///
 /// A change waits if it removes a node with local volumes or most machines of a role, if `NoExecute` taints would empty
 /// most Nodes, or if it changes a setting that cannot be changed node by node. This command lists the
-/// consequences, and asks. If the change was a mistake, revert it instead.
+/// consequences, and asks. If the change was a mistake, revert it instead. It also accepts a cluster that has come
+/// back empty, with another CA.
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// Name of the cluster.
@@ -50,6 +51,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         .await?;
     management.record(&cluster, reason, note).await;
     let change = match pending {
+        Pending::DataLoss(_) => "cluster",
         Pending::Removals(_) => "removal",
         Pending::Taints(_) => "change",
         Pending::Settings(_) | Pending::NoBackup(_) => "rollout",

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
 
-use anyhow::ensure;
+use anyhow::{bail, ensure};
 use clap::Args;
 use futures::{StreamExt, stream};
 use kube::ResourceExt;
@@ -19,7 +19,6 @@ use serde::Serialize;
 use crate::NOT_THERE_YET;
 use crate::connection::Connection;
 use crate::format::Output;
-use crate::output::Screen;
 
 const CONCURRENCY: usize = 64;
 const MAX_SUGGESTIONS: usize = 5;
@@ -29,7 +28,8 @@ const MAX_SUGGESTIONS: usize = 5;
 /// Asks each accepted machine over SSH. The package `linux` is the kernel that has booted, even if a newer one is installed. A
 /// backported patch keeps its version, and statically linked libraries and container images are not seen.
 ///
-/// Exit codes: 0 every machine has answered and none is below the version, 3 at least one is, 1 a machine has not answered.
+/// Exit codes: 0 every machine has answered and none is below the version, 3 at least one is, 1 a machine has not answered,
+/// or none has a package of that name.
 #[derive(Args)]
 pub(super) struct Arguments {
     /// Name of a package as in its store path, such as `openssh` or `linux`. Defaults to all.
@@ -106,7 +106,6 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Some(_) => report.by_machine(arguments.below.as_deref(), width),
         None => report.by_package(width),
     })?;
-    advice.iter().for_each(|it| Screen::remark(it));
     let silent = Vec::from_iter(
         report
             .machines
@@ -119,6 +118,9 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         "cannot tell what runs on {}",
         silent.join(", ")
     );
+    if let Some(advice) = advice {
+        bail!(advice);
+    }
     Ok(
         match report.machines.iter().any(|it| it.below == Some(true)) {
             true => ExitCode::from(NOT_THERE_YET),
@@ -168,9 +170,9 @@ impl Report {
                 .cloned(),
         );
         (!names.is_empty() && !names.contains(name)).then(|| match similar.is_empty() {
-            true => format!("warning: no machine has a package named {name}"),
+            true => format!("no machine has a package named {name}"),
             false => format!(
-                "warning: no machine has a package named {name}; there are {}",
+                "no machine has a package named {name}; there are {}",
                 similar.join(", ")
             ),
         })

@@ -130,7 +130,7 @@ pub fn of_the_hosts(hosts: &[Host]) -> Result<Vec<Finding>, HostError> {
         ask(
             "every host runs the reset configuration (`minimal`)",
             SYSTEM,
-            |path| !path.ends_with("-nixos-system-minimal-sandbox"),
+            |path| !path.contains("-nixos-system-minimal-"),
         )?,
     ])
 }

@@ -294,6 +294,18 @@ impl EtcdBackup {
         let time = started.or_else(|| self.creation_timestamp());
         time.map_or(Timestamp::UNIX_EPOCH, |it| it.0)
     }
+
+    /// Returns whether the backup has ended at a time that has not come yet, so that its age is unknown.
+    pub fn is_from_the_future(&self, now: Timestamp) -> bool {
+        let finished = self.status.as_ref().and_then(|it| it.finished_at.as_ref());
+        finished.is_some_and(|it| it.0.duration_since(now).as_secs() > 10)
+    }
+
+    /// Returns a key that sorts backups from the newest to the oldest. Those from the future count as the oldest.
+    pub fn rank(&self, now: Timestamp) -> impl Ord + use<> {
+        let newest_first = std::cmp::Reverse((self.time(), self.name_any()));
+        (self.is_from_the_future(now), newest_first)
+    }
 }
 
 /// Returns a valid object name that ends with the time.

@@ -232,6 +232,10 @@ pub const APPROVED_REMOVALS: &str = "nico.homystack.com/approved-removals";
 /// Annotation on a KubernetesCluster, as JSON: the changes of critical settings that a user has approved. `nico approve` sets it.
 pub const APPROVED_SETTINGS: &str = "nico.homystack.com/approved-settings";
 
+/// Annotation on a KubernetesCluster: the incarnation whose CA may take the place of the cluster's. `nico approve` and a
+/// restore of etcd set it.
+pub const APPROVED_INCARNATION: &str = "nico.homystack.com/approved-incarnation";
+
 /// Annotation on a KubernetesCluster: its personal kubeconfigs that are not revoked, as `NAME=UID` of their ServiceAccounts.
 /// A restore of etcd revokes all others.
 pub const KUBECONFIGS: &str = "nico.homystack.com/kubeconfigs";

@@ -15,9 +15,9 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use jiff::Timestamp;
+pub(crate) use nico_cluster_plan::naming::incarnation;
 use nico_distribution::TokenId;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 use crate::keys::Keys;
 use crate::ssh_keys::Authorized;
@@ -72,15 +72,6 @@ pub struct Manifest {
     /// The backup's own key, sealed for those.
     #[serde(skip)]
     pub(crate) sealed_key: Option<String>,
-}
-
-/// Derives an incarnation from something that identifies a cluster.
-pub(crate) fn incarnation(identity: &[u8]) -> String {
-    let hash = Sha256::digest(identity);
-    format!(
-        "{:08x}",
-        u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]])
-    )
 }
 
 /// Converts the output of the script `read_backup` into a backup, and completes the manifest from it.

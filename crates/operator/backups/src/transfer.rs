@@ -45,7 +45,8 @@ pub async fn local_backups(client: &Client) -> kube::Result<Vec<LocalBackup>> {
         .list(&ListParams::default())
         .await?
         .items;
-    all.sort_by_key(|it| std::cmp::Reverse(it.time()));
+    let now = nico_runtime::clock::now();
+    all.sort_by_key(|it| it.rank(now));
     let local = all.iter().filter(|it| it.is_good()).filter_map(|backup| {
         let status = backup
             .status

@@ -151,6 +151,7 @@ impl World {
                 machines: numbered.collect(),
                 unreadable_machines: BTreeMap::new(),
                 is_deleted_indirectly: false,
+                future_backups: vec![],
                 promotion: None,
                 soak_seconds: vec![],
                 unlock_problems: BTreeMap::new(),

@@ -102,6 +102,11 @@ pub fn content_hash(text: &str) -> String {
     format!("sha256:{}", hex(&Sha256::digest(text)))
 }
 
+/// Derives an incarnation from something that identifies a cluster, such as its CA.
+pub fn incarnation(identity: &[u8]) -> String {
+    hex(&Sha256::digest(identity)[..4])
+}
+
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

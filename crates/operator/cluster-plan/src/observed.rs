@@ -109,6 +109,8 @@ pub struct Observed {
     pub operations: Vec<MachineOperation>,
     /// The cluster's EtcdBackups, oldest first.
     pub backups: Vec<EtcdBackup>,
+    /// The names of its good backups whose time has not come yet. Their age is unknown, so they are not among `backups`.
+    pub future_backups: Vec<String>,
     /// The cluster's EtcdRestore that is running.
     pub restore: Option<EtcdRestore>,
 }

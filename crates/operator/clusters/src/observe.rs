@@ -182,9 +182,13 @@ impl Observer {
         )?;
         backups.retain(|it| it.spec.cluster_ref.name == name);
         backups.sort_by_key(EtcdBackup::time);
+        let future = backups.extract_if(.., |it| it.is_from_the_future(now));
+        let future_backups =
+            Vec::from_iter(future.filter(EtcdBackup::is_good).map(|it| it.name_any()));
 
         let mut observed = Observed {
             is_deleted_indirectly,
+            future_backups,
             promotion: None,
             soak_seconds: vec![],
             unlock_problems: BTreeMap::new(),

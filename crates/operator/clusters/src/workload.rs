@@ -131,6 +131,7 @@ impl Workloads {
         match result {
             Ok(mut view) => {
                 view.recovered_at = contact.responded(now);
+                view.clock_jumped_at = clock::last_jump();
                 let is_left = |uid: &str| view.draining.values().flatten().any(|it| it.uid == uid);
                 cached.refused_evictions.retain(|uid, _| is_left(uid));
                 cached.asked.retain(|uid, _| is_left(uid));

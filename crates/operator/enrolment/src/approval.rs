@@ -2,8 +2,8 @@
 
 use kube::{Api, ResourceExt};
 use nico_api::KubernetesCluster;
-use nico_api::kubernetes_cluster::PendingRemoval;
-use nico_api::labels::{APPROVED_SETTINGS, SKIP_BACKUP};
+use nico_api::kubernetes_cluster::{OtherAuthority, PendingRemoval};
+use nico_api::labels::{APPROVED_INCARNATION, APPROVED_SETTINGS, SKIP_BACKUP};
 use nico_api::reason::BlockerReason;
 use nico_api::settings::{Approval, SettingChange};
 use nico_terminal::text::printable;
@@ -14,6 +14,8 @@ use crate::{Error, edits};
 /// A change that waits.
 #[derive(Clone, Copy)]
 pub enum Pending<'a> {
+    /// A new, empty cluster takes the place of one that has lost its data.
+    DataLoss(&'a OtherAuthority),
     /// Machines leave.
     Removals(&'a [PendingRemoval]),
     /// Nodes get `NoExecute` taints.
@@ -43,6 +45,7 @@ impl<'a> Pending<'a> {
     /// If nothing waits.
     pub fn of(cluster: &'a KubernetesCluster, skip_backup: bool) -> Result<Self, Error> {
         match &cluster.status {
+            Some(it) if let Some(other) = it.other_authority() => Ok(Self::DataLoss(other)),
             Some(it) if !it.pending_removals.is_empty() => Ok(Self::Removals(&it.pending_removals)),
             Some(it) if !it.pending_taints.is_empty() => Ok(Self::Taints(&it.pending_taints)),
             Some(it) if let Some(settings) = &it.critical_settings => {
@@ -74,6 +77,12 @@ impl<'a> Pending<'a> {
             )
         };
         match self {
+            Self::DataLoss(other) => Confirmation {
+                heading: format!("Cluster {cluster} has lost its data:"),
+                items: vec![item(&other.to_string(), &[], "")],
+                backup: Some("Nothing is restored. The backups of the earlier cluster stay."),
+                question: "Go on with the new cluster?".to_owned(),
+            },
             Self::Removals(all) => Confirmation {
                 heading: format!(
                     "These machines will leave cluster {cluster}, and their Kubernetes data will be erased:"
@@ -139,6 +148,13 @@ impl<'a> Pending<'a> {
     ) -> Result<(&'static str, String), Error> {
         let name = &cluster.name_any();
         Ok(match self {
+            Self::DataLoss(other) => {
+                edits::annotate(api, name, APPROVED_INCARNATION, &other.incarnation).await?;
+                (
+                    "DataLossApproved",
+                    format!("accepted the new cluster on {}", other.machine),
+                )
+            }
             Self::Removals(all) => {
                 edits::approve_removals(api, name, &machines(all)).await?;
                 (

@@ -83,7 +83,16 @@ pub fn parse(output: &str) -> Option<Vec<Package>> {
         version: version.to_owned(),
         after_reboot,
     };
-    let is_booted = next.is_empty() || booted.split(['-', '+']).next() == next.split('-').next();
+    // The package 6.19 calls itself 6.19.0.
+    let number = |it: &str| {
+        Some(
+            it.split(['-', '+'])
+                .next()?
+                .trim_end_matches(".0")
+                .to_owned(),
+        )
+    };
+    let is_booted = next.is_empty() || number(booted) == number(next);
     let kernel = package(KERNEL, booted, (!is_booted).then(|| next.to_owned()));
     Some(
         others
@@ -107,6 +116,9 @@ mod tests {
         let expected = "k3s 1.33.4+k3s1, motd , openssl 1.1.1w, openssl 3.0.14, util-linux-minimal 2.39, linux 6.12.3-zen1";
         assert_eq!(listed.join(", "), expected);
         assert_eq!(found[5].after_reboot.as_deref(), Some("6.12.31"));
+        let first =
+            parse("6.19.0\n/nix/store/a-linux-6.19/bzImage\n/nix/store/b-k3s-1.35.1\n").unwrap();
+        assert_eq!(first[1].after_reboot, None);
         for (index, version, is_below) in [
             (5, "6.12.31", true),
             (5, "6.12.3", false),

@@ -34,8 +34,9 @@ const SERVER_METADATA: [&str; 10] = [
 ];
 
 /// Labels and annotations that controllers and commands write.
-const RESERVED: [&str; 15] = [
+const RESERVED: [&str; 16] = [
     labels::ADOPTION_CONFIRMED,
+    labels::APPROVED_INCARNATION,
     labels::APPROVED_SETTINGS,
     labels::CLUSTER,
     labels::CLUSTER_UID,

@@ -8,11 +8,12 @@
 #![doc(hidden)]
 
 use std::collections::HashMap;
-use std::sync::LazyLock;
+use std::sync::{LazyLock, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use futures::Stream;
 use jiff::Timestamp;
+use rustix::time::{ClockId, clock_gettime};
 use tokio::runtime::{Handle, Id};
 use tokio::sync::watch;
 
@@ -28,6 +29,40 @@ fn skipped() -> Duration {
 /// Returns the date and time.
 pub fn now() -> Timestamp {
     Timestamp::now() + skipped()
+}
+
+/// Returns the time at which a call last found that the system's clock had been set. A suspend is no such jump.
+pub fn last_jump() -> Option<Timestamp> {
+    static JUMPS: Mutex<Jumps> = Mutex::new(Jumps {
+        boot: None,
+        last: None,
+    });
+    let uptime = Duration::try_from(clock_gettime(UPTIME)).unwrap_or_default();
+    let mut jumps = JUMPS.lock().unwrap_or_else(PoisonError::into_inner);
+    jumps.observe(Timestamp::now(), uptime)
+}
+
+#[cfg(target_os = "linux")]
+const UPTIME: ClockId = ClockId::Boottime;
+#[cfg(not(target_os = "linux"))]
+const UPTIME: ClockId = ClockId::Monotonic;
+
+#[derive(Default)]
+struct Jumps {
+    /// The time of the boot, according to the clock at the last call.
+    boot: Option<Timestamp>,
+    last: Option<Timestamp>,
+}
+
+impl Jumps {
+    fn observe(&mut self, now: Timestamp, uptime: Duration) -> Option<Timestamp> {
+        let boot = now - uptime;
+        let before = self.boot.replace(boot);
+        if before.is_some_and(|it| boot.duration_since(it).as_secs().abs() > 30) {
+            self.last = Some(now);
+        }
+        self.last
+    }
 }
 
 /// Returns the monotonic time.
@@ -101,6 +136,22 @@ mod tests {
         assert!(now() >= date + HOUR && since(start) >= HOUR);
         assert_eq!(advances.next().now_or_never(), Some(Some(())));
         assert_eq!(advances.next().now_or_never(), None);
+    }
+
+    #[test]
+    fn a_clock_jumps_when_it_leaves_the_uptime() {
+        let (mut jumps, at) = (Jumps::default(), |hours| {
+            Timestamp::UNIX_EPOCH + HOUR * hours
+        });
+        for (clock, uptime, last) in [
+            (5, 1, None),
+            (9, 5, None),
+            (20, 6, Some(20)),
+            (21, 7, Some(20)),
+            (12, 8, Some(12)),
+        ] {
+            assert_eq!(jumps.observe(at(clock), HOUR * uptime), last.map(at));
+        }
     }
 
     #[tokio::test]

@@ -8,7 +8,11 @@ use std::ops::Range;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
-use jiff::{Timestamp, ToSpan, civil::Date, tz::TimeZone};
+use jiff::{
+    Timestamp, ToSpan,
+    civil::{Date, date},
+    tz::TimeZone,
+};
 use nico_apiserver_storage::Cipher;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
@@ -155,9 +159,15 @@ impl Certificates {
             .push(DnType::CommonName, "kube-apiserver");
         server.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
         let key = KeyPair::from_pem(&kept.authority.key).map_err(failed(AUTHORITY))?;
-        let issuer = Issuer::new(authority().map_err(failed(AUTHORITY))?, key);
+        let parameters = authority().map_err(failed(AUTHORITY))?;
+        // With the same key and name, a renewed authority accepts the same certificates.
+        let authority = match is_valid_now(&kept.authority.certificate) {
+            true => kept.authority.certificate,
+            false => (parameters.self_signed(&key).map_err(failed(AUTHORITY))?).pem(),
+        };
+        let issuer = Issuer::new(parameters, key);
         Ok(Self {
-            authority: kept.authority.certificate,
+            authority,
             server: sign(&server, &issuer).map_err(failed("the server"))?,
             token_key: kept.token_key,
             issuer,
@@ -165,7 +175,7 @@ impl Certificates {
     }
 
     /// Goes on with the server's certificate of an earlier start, which browsers remember, if it has the
-    /// same names and authority. Else the new one takes its place in the file.
+    /// same names and authority, and is valid. Else the new one takes its place in the file.
     ///
     /// # Errors
     /// If the file cannot be written.
@@ -181,6 +191,7 @@ impl Certificates {
         if let Some((certificate, key)) = kept
             .strip_prefix(&heading)
             .and_then(|it| it.split_once(KEY))
+            .filter(|(certificate, _)| is_valid_now(certificate))
         {
             self.server = Pair {
                 certificate: certificate.to_owned(),
@@ -215,7 +226,12 @@ impl Certificates {
     /// # Errors
     /// If a name cannot be in a certificate.
     pub fn client(&self, user: &str, groups: &[&str]) -> Result<Pair, CertificateError> {
-        self.client_during(user, groups, &usual_life())
+        // From yesterday, for clocks that are behind.
+        self.client_during(
+            user,
+            groups,
+            &(today().saturating_sub(1.day())..usual_life().end),
+        )
     }
 
     /// A client's certificate that is good from the start of the first day to that of the last.
@@ -328,11 +344,19 @@ fn parameters(name: &str) -> Result<CertificateParams, rcgen::Error> {
     Ok(parameters)
 }
 
-/// From yesterday, for clocks that are behind, and for some years.
+/// From 1970 and for some years, even if this clock is wrong now or will be.
 fn usual_life() -> Range<Date> {
-    let today = Timestamp::now().to_zoned(TimeZone::UTC).date();
-    let yesterday = today.saturating_sub(1.day());
-    yesterday..yesterday.saturating_add(i64::from(YEARS).years())
+    let end = today().max(date(2027, 1, 1));
+    date(1970, 1, 1)..end.saturating_add(i64::from(YEARS).years())
+}
+
+fn today() -> Date {
+    Timestamp::now().to_zoned(TimeZone::UTC).date()
+}
+
+fn is_valid_now(certificate: &str) -> bool {
+    x509_parser::pem::parse_x509_pem(certificate.as_bytes())
+        .is_ok_and(|(_, pem)| pem.parse_x509().is_ok_and(|it| it.validity().is_valid()))
 }
 
 fn limit(parameters: &mut CertificateParams, days: &Range<Date>) {
@@ -405,6 +429,27 @@ mod tests {
         assert!(has(GeneralName::DNSName("localhost")));
         assert!(has(GeneralName::IPAddress(&[127, 0, 0, 1])));
         assert!(has(GeneralName::IPAddress(&[10, 0, 0, 7])));
+    }
+
+    #[test]
+    fn certificates_from_a_wrong_clock_are_renewed() {
+        for year in [1970, 2200] {
+            let days = date(year, 1, 1)..date(year + 10, 1, 1);
+            let (mut kept, mut parameters) = (Kept::make().unwrap(), authority().unwrap());
+            limit(&mut parameters, &days);
+            let key = KeyPair::from_pem(&kept.authority.key).unwrap();
+            kept.authority.certificate = parameters.self_signed(&key).unwrap().pem();
+            let mut certificates = Certificates::of(kept, &[]).unwrap();
+            assert!(is_valid_now(&certificates.authority));
+
+            let file = NamedTempFile::new().unwrap();
+            let wrong = certificates.client_during("server", &[], &days).unwrap();
+            for server in [wrong, certificates.server.clone()] {
+                certificates.server = server;
+                certificates.keep_server(file.path(), &[], None).unwrap();
+            }
+            assert!(is_valid_now(&certificates.server.certificate));
+        }
     }
 
     #[test]

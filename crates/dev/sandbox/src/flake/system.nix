@@ -39,7 +39,8 @@ let
 in
 derivation (
   {
-    name = "nixos-system-${name}-sandbox";
+    # With this label, the support of a system never ends.
+    name = "nixos-system-${name}-99.11.20991101.sandbox";
     system = platform;
     inherit packages paths wants;
     activate = ./activate.sh;

@@ -1,5 +1,6 @@
 //! `KubernetesCluster`: a workload cluster that runs on Machines.
 
+mod authority;
 mod causes;
 mod drain;
 mod gates;
@@ -23,6 +24,7 @@ use kube::core::{Selector, SelectorExt};
 
 use crate::labels;
 use crate::stored::Stored;
+pub use authority::{Authority, OtherAuthority};
 pub use causes::{
     Awaited, NodeProblem, Outage, OutageCause, RolloutFailure, UnhealthyNode, VersionChange,
     VersionVerdict,

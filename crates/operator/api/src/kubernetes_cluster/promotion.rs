@@ -44,6 +44,9 @@ pub struct PromotionStatus {
     /// Deployments that the other cluster began before this time are older than `commit`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub not_before: Option<Time>,
+    /// The deployment that had passed its soak when a user promoted another commit. It is not promoted again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub passed_over: Option<String>,
     /// The head of `ref`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub latest_commit: Option<String>,

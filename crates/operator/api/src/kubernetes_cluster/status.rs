@@ -73,6 +73,9 @@ pub struct KubernetesClusterStatus {
     /// `ref`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollback: Option<Rollback>,
+    /// The CA by which NICO recognizes the cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub authority: Option<Box<super::Authority>>,
     /// The progress of `spec.promotion`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub promotion: Option<Box<super::PromotionStatus>>,

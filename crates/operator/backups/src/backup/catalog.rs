@@ -98,7 +98,7 @@ pub(super) async fn delete_expired(
     };
     let restores = environment.list(&namespace, &ListParams::default()).await?;
     let mut result = Ok(());
-    for backup in retention::expired(&backups, keep, &restores) {
+    for backup in retention::expired(&backups, keep, &restores, nico_runtime::clock::now()) {
         let delete = async {
             if let Some(status) = backup.status.as_ref().filter(|_| backup.is_good()) {
                 let repository = Repository::open(

@@ -1,23 +1,32 @@
 //! Decides which backups of a cluster are deleted.
 
-use std::cmp::Reverse;
+use std::time::Duration;
 
+use jiff::Timestamp;
 use kube::ResourceExt;
+use nico_api::duration::has_elapsed;
 use nico_api::{EtcdBackup, EtcdRestore};
 
 /// The number of failed backups that stay listed.
 const FAILURES: usize = 3;
 
+/// The age up to which a backup is taken to be newer than one from the future.
+const FRESH: Duration = Duration::from_mins(10);
+
 /// The most backups of each trigger that the nodes keep: a day of the default schedule.
 pub(super) const KEEP_ON_NODES: i32 = 4;
 
 /// Returns the names of the backups that the nodes keep, the newest first, and of the other good ones.
-pub(super) fn on_nodes(backups: &[EtcdBackup], keep: i32) -> (Vec<String>, Vec<String>) {
+pub(super) fn on_nodes(
+    backups: &[EtcdBackup],
+    keep: i32,
+    now: Timestamp,
+) -> (Vec<String>, Vec<String>) {
     let is_local =
         |it: &&EtcdBackup| it.is_good() && it.status.iter().all(|it| it.storage.s3.is_none());
     let mut local = Vec::from_iter(backups.iter().filter(is_local).cloned());
-    local.sort_by_key(|it| Reverse(it.time()));
-    let dropped = expired(&local, keep.min(KEEP_ON_NODES), &[]);
+    local.sort_by_key(|it| it.rank(now));
+    let dropped = expired(&local, keep.min(KEEP_ON_NODES), &[], now);
     let dropped = Vec::from_iter(dropped.into_iter().map(ResourceExt::name_any));
     let kept = local
         .iter()
@@ -34,12 +43,18 @@ pub(super) fn expired<'a>(
     backups: &'a [EtcdBackup],
     keep: i32,
     restores: &[EtcdRestore],
+    now: Timestamp,
 ) -> Vec<&'a EtcdBackup> {
     let unfinished = restores.iter().filter(|it| !it.is_finished());
-    let needed =
-        Vec::from_iter(unfinished.filter_map(|it| Some(&it.spec.backup_ref.as_ref()?.name)));
+    let needed = unfinished.filter_map(|it| Some(&it.spec.backup_ref.as_ref()?.name));
     let mut finished = Vec::from_iter(backups.iter().filter(|it| it.is_finished()));
-    finished.sort_by_key(|it| Reverse((it.time(), it.name_any())));
+    finished.sort_by_key(|it| it.rank(now));
+    // After a wrong clock, the last backup from the future may have the newest data.
+    let mut good = finished.iter().filter(|it| it.is_good());
+    let has_fresh = (good.clone().next())
+        .is_some_and(|it| !it.is_from_the_future(now) && !has_elapsed(it.time(), FRESH, now));
+    let spared = good.find(|it| it.is_from_the_future(now) && !has_fresh);
+    let needed = Vec::from_iter(needed.cloned().chain(spared.map(|it| it.name_any())));
     let kind = |it: &'a EtcdBackup| it.is_good().then(|| (it.spec.trigger, it.incarnation()));
     let is_expired = |index: usize, backup: &'a EtcdBackup| {
         let newer = finished[..index]
@@ -50,7 +65,7 @@ pub(super) fn expired<'a>(
         } else {
             FAILURES
         };
-        newer.count() >= limit.max(1) && !needed.contains(&&backup.name_any())
+        newer.count() >= limit.max(1) && !needed.contains(&backup.name_any())
     };
     let expired = finished
         .iter()
@@ -61,7 +76,6 @@ pub(super) fn expired<'a>(
 
 #[cfg(test)]
 mod tests {
-    use jiff::Timestamp;
     use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
     use nico_api::etcd_backup::Trigger;
     use nico_api::machine_operation::OperationPhase;
@@ -69,7 +83,8 @@ mod tests {
     use super::*;
 
     /// A letter for each backup, oldest first: `s` scheduled, `u` before an upgrade, `f` failed, `r` running,
-    /// `n` scheduled and needed by a restore, `o` scheduled for another incarnation.
+    /// `n` scheduled and needed by a restore, `o` scheduled for another incarnation, `t` and `T` dated a year ahead,
+    /// `e` scheduled an hour earlier.
     fn remaining(letters: &str, keep: i32) -> String {
         let backup = |(second, letter): (i64, char)| {
             let mut backup = EtcdBackup::default();
@@ -81,7 +96,13 @@ mod tests {
             };
             let status = backup.status.get_or_insert_default();
             status.incarnation = (letter == 'o').then(|| "other".to_owned());
-            status.started_at = Some(Time(Timestamp::from_second(second).unwrap()));
+            let shift = match letter {
+                't' | 'T' => 365 * 86_400,
+                'e' => -3600,
+                _ => 0,
+            };
+            status.started_at = Some(Time(Timestamp::from_second(second + shift).unwrap()));
+            status.finished_at.clone_from(&status.started_at);
             status.phase = Some(match letter {
                 'f' => OperationPhase::Failed,
                 'r' => OperationPhase::Running,
@@ -92,7 +113,12 @@ mod tests {
         let backups = Vec::from_iter((0..).zip(letters.chars()).map(backup));
         let mut restore = EtcdRestore::default();
         restore.spec.backup_ref.get_or_insert_default().name = "n".to_owned();
-        let expired = expired(&backups, keep, &[restore]);
+        let expired = expired(
+            &backups,
+            keep,
+            &[restore],
+            Timestamp::from_second(60).unwrap(),
+        );
         let letters = backups.iter().zip(letters.chars());
         letters
             .map(|(it, letter)| if expired.contains(&it) { '-' } else { letter })
@@ -109,6 +135,10 @@ mod tests {
             ("sfffff", 1, "s--fff"),
             ("ssr", 1, "-sr"),
             ("snss", 1, "-n-s"),
+            ("tts", 2, "-ts"),
+            ("ttss", 2, "--ss"),
+            ("eetT", 2, "ee-T"),
+            ("tT", 1, "-T"),
             ("ss", 0, "-s"),
             ("ss", -1, "-s"),
         ] {

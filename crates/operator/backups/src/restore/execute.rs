@@ -3,16 +3,19 @@
 use std::io;
 
 use kube::ResourceExt;
-use kube::api::PostParams;
+use kube::api::{Patch, PatchParams, PostParams};
 use nico_api::etcd_backup::Trigger;
 use nico_api::etcd_restore::Mark;
 use nico_api::labels::{self, BACKUP_CONTROLLER};
 use nico_api::machine_operation::OperationPhase;
-use nico_api::{EtcdBackup, EtcdBackupSpec, EtcdRestore, EtcdRestoreStatus, Machine};
+use nico_api::{
+    EtcdBackup, EtcdBackupSpec, EtcdRestore, EtcdRestoreStatus, KubernetesCluster, Machine,
+};
 use nico_distribution::script::restore::Scripts;
 use nico_runtime::clock;
 use nico_runtime::events::EventKind;
 use nico_runtime::{finalizers, status};
+use serde_json::json;
 use tokio_util::io::SyncIoBridge;
 
 use super::marked::{self, scripts};
@@ -100,6 +103,7 @@ impl<'a> Executor<'a> {
                 Ok(())
             }
             Action::Complete => {
+                self.approve_incarnation().await?;
                 self.run("complete the restore on", self.first()?.1.complete())
                     .await
             }
@@ -109,6 +113,25 @@ impl<'a> Executor<'a> {
             }
             Action::Revoke => self.revoke_kubeconfigs().await,
         }
+    }
+
+    /// Lets the cluster accept the CA of the backup, which may be that of an earlier cluster with this name.
+    async fn approve_incarnation(&self) -> Result<(), Error> {
+        let spec = &self.objects.restore.spec;
+        let (Some(backup), Some(_)) = (&spec.backup_ref, &self.objects.cluster) else {
+            return Ok(());
+        };
+        let backups = self.environment.api::<EtcdBackup>(&self.namespace);
+        let backup = backups.get_opt(&backup.name).await?;
+        let incarnation = backup.as_ref().and_then(EtcdBackup::incarnation);
+        let patch =
+            json!({"metadata": {"annotations": {labels::APPROVED_INCARNATION: incarnation}}});
+        let clusters = self.environment.api::<KubernetesCluster>(&self.namespace);
+        let parameters = PatchParams::default();
+        clusters
+            .patch_metadata(&spec.cluster_ref.name, &parameters, &Patch::Merge(patch))
+            .await?;
+        Ok(())
     }
 
     async fn revoke_kubeconfigs(&self) -> Result<(), Error> {

@@ -2,12 +2,16 @@
 
 use std::fmt;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use k8s_openapi::ByteString;
 use kube::config::{AuthInfo, Cluster};
 use nico_api::names::MachineName;
+use x509_parser::pem::Pem;
 
 use super::parts::{DocumentError, Parts, parse};
 use super::validity::Validity;
+use crate::naming::incarnation;
 
 /// A kubeconfig that was read from a machine and rewritten to work from the operator's host.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,6 +87,30 @@ impl Contents {
     /// The CA certificate, as base64-encoded PEM.
     pub fn ca(&self) -> &str {
         &self.ca
+    }
+
+    /// The incarnation of the cluster, as its backups have it.
+    pub(crate) fn incarnation(&self) -> String {
+        incarnation(
+            &STANDARD
+                .decode(&self.ca)
+                .unwrap_or_else(|_| self.ca.clone().into()),
+        )
+    }
+
+    /// Short hashes of the CA's public keys. They outlast a renewal, and a rotation with a bundle of the old and the new CA.
+    pub(crate) fn ca_keys(&self) -> Vec<String> {
+        let bundle = STANDARD.decode(&self.ca).unwrap_or_default();
+        let key = |pem: Pem| Some(incarnation(pem.parse_x509().ok()?.public_key().raw));
+        let keys = Vec::from_iter(
+            Pem::iter_from_buffer(&bundle)
+                .map_while(Result::ok)
+                .filter_map(key),
+        );
+        match keys.is_empty() {
+            true => vec![self.incarnation()],
+            false => keys,
+        }
     }
 
     /// The validity period of the client certificate; `None` if there is no client certificate, for

@@ -65,14 +65,21 @@ impl Workload {
             Self::NotQueried => None,
             Self::Unreachable { message, .. } => Some(message.clone()),
             Self::Reachable(view) => {
-                let since = view.recovered_at?;
+                let is_recent =
+                    |it: &Timestamp| *it <= now && now.duration_since(*it) < RECOVERY_GRACE_PERIOD;
+                if view.clock_jumped_at.iter().any(is_recent) {
+                    return Some(
+                        "NICO's clock has just been set, so its timers begin again".to_owned(),
+                    );
+                }
+                let since = view.recovered_at.filter(is_recent)?;
                 let begun = match since == now {
                     true => "just now".to_owned(),
                     false => format!("at {since:.0}"),
                 };
-                (now.duration_since(since) < RECOVERY_GRACE_PERIOD).then(|| {
-                    format!("{RECOVERED} {begun}, so the status of its Nodes may be stale")
-                })
+                Some(format!(
+                    "{RECOVERED} {begun}, so the status of its Nodes may be stale"
+                ))
             }
         }
     }
@@ -140,6 +147,8 @@ pub struct View {
     pub node_passwords: BTreeMap<String, String>,
     /// The time at which the cluster became reachable again after its state had been unknown.
     pub recovered_at: Option<Timestamp>,
+    /// The time at which the operator last found that its clock had been set.
+    pub clock_jumped_at: Option<Timestamp>,
 }
 
 /// A PersistentVolume that exists on only one Node, and is or was in use.

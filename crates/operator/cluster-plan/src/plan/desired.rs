@@ -14,6 +14,7 @@ pub mod attempt;
 pub mod cluster_init;
 pub(crate) mod commits;
 pub mod configuration;
+pub(crate) mod identity;
 pub mod installation;
 pub(crate) mod leaving;
 pub mod promotion;

@@ -3,6 +3,7 @@
 mod adoption;
 mod boot;
 mod failures;
+mod identity;
 mod outages;
 mod pods;
 mod protection;

@@ -49,6 +49,7 @@ pub(crate) struct Operator {
     pub(crate) stuck_pod: Option<(MachineName, i64)>,
     pub(crate) fails_next_action: bool,
     pub(crate) contact: Option<Contact>,
+    pub(crate) clock_jumped_at: Option<i64>,
     /// The Nodes in the workload cluster's last response.
     pub(crate) last_nodes: Option<Vec<Node>>,
     /// The Nodes that are down but still reported as Ready. Only filled after an outage of the workload

@@ -203,6 +203,7 @@ impl World {
             machines: self.machines.clone(),
             unreadable_machines: BTreeMap::new(),
             is_deleted_indirectly: false,
+            future_backups: vec![],
             promotion: None,
             soak_seconds: vec![],
             unlock_problems: BTreeMap::new(),
@@ -374,6 +375,7 @@ impl World {
             attached: BTreeMap::new(),
             node_passwords: BTreeMap::new(),
             recovered_at,
+            clock_jumped_at: cluster.operator.clock_jumped_at.map(at),
         })
     }
 }

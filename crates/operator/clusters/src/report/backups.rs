@@ -38,7 +38,9 @@ pub fn caveats(last: &LastBackup) -> impl Iterator<Item = &'static str> {
 
 /// Sorts backups from the newest to the oldest.
 pub fn sort(backups: &mut [EtcdBackup]) {
-    backups.sort_by_key(|it| std::cmp::Reverse((it.time(), it.name_any())));
+    // The clock of a client may be behind that of the operator.
+    let now = nico_runtime::clock::now() + std::time::Duration::from_mins(15);
+    backups.sort_by_key(|it| it.rank(now));
 }
 
 /// Describes a backup. The first cell is its state.
@@ -51,7 +53,10 @@ pub fn cells(backup: &EtcdBackup, now: Timestamp) -> Vec<Span> {
     };
     let others = [
         Some(format!("{:?}", backup.spec.trigger)),
-        Some(age(backup.time(), now)),
+        Some(match backup.is_from_the_future(now) {
+            true => "future".to_owned(),
+            false => age(backup.time(), now),
+        }),
         status.size.map(|it| size(it.unsigned_abs())),
         status.kubernetes_version,
         status.commit.map(|it| short(&it).to_owned()),

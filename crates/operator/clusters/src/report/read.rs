@@ -104,6 +104,7 @@ pub async fn without_secrets(
         .filter_map(|it| Some((it.spec.machine_ref.name.parse().ok()?, it.name_any())));
     Ok(Observed {
         is_deleted_indirectly: false,
+        future_backups: vec![],
         promotion: None,
         soak_seconds: vec![],
         unlock_problems: BTreeMap::new(),

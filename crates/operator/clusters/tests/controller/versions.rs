@@ -72,7 +72,7 @@ async fn a_minor_version_upgrade_updates_the_control_plane_first() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn skipping_a_minor_version_is_refused_until_the_order_is_set_explicitly() {
+async fn skipping_a_minor_version_is_refused_until_it_is_allowed() {
     let (lab, _operator) = ready().await;
     change(&lab, json!({"ref": commit('3')})).await;
     let message = lab
@@ -91,8 +91,8 @@ async fn skipping_a_minor_version_is_refused_until_the_order_is_set_explicitly()
     assert_eq!(status.revision.unwrap().commit, COMMIT);
     assert_unchanged(&lab, &commit('3')).await;
 
-    let explicit_order = json!({"rollout": {"order": "ControlPlaneFirst"}});
-    change(&lab, explicit_order).await;
+    let allowed = json!({"rollout": {"order": "WorkersFirst", "allowVersion": "1.33.0"}});
+    change(&lab, allowed).await;
     let order = rolled(&lab, &commit('3')).await;
     assert_eq!(order, ["cp-01", "cp-02", "cp-03", "w-01", "w-02"]);
     assert_eq!(lab.status("home").await.phase, Some(Phase::Ready));

@@ -113,16 +113,16 @@ pub(super) async fn check(
     while let Some(findings) = checks.next().await {
         findings.into_iter().for_each(&mut *report);
     }
-    let ends = evaluations.values().flat_map(|it| match it.peek() {
-        Some(Outcome::Evaluated { system, .. }) => End::of_system(&system.derivation),
-        _ => vec![],
+    let systems = evaluations.values().filter_map(|it| match it.peek() {
+        Some(Outcome::Evaluated { system, .. }) => Some(system.derivation.as_str()),
+        _ => None,
     });
-    let mut ends = support::earliest(ends.collect());
-    ends.retain(|it| {
-        !spec
-            .exempt_from_support_check
-            .contains(&it.support.software)
-    });
+    let exempt = &spec.exempt_from_support_check;
+    if let Some(unknown) = support::unknown(systems.clone(), exempt) {
+        report(Finding::Warning(unknown));
+    }
+    let mut ends = support::earliest(systems.flat_map(End::of_system).collect());
+    ends.retain(|it| !exempt.contains(&it.support.software));
     for (_, warning) in support::warnings(&ends, Timestamp::now()) {
         report(Finding::Warning(warning));
     }

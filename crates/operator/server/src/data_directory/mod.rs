@@ -318,22 +318,24 @@ impl DataDirectory {
     }
 
     /// Writes a backup to `backups/<kind><time>.jsonl`, or `.jsonl.age` if there is a key, unless
-    /// that file exists. Prunes the oldest backups of this kind.
+    /// that file exists. Prunes the oldest backups of this kind. Those with a later time, from a wrong clock, go first.
     pub(crate) fn save_backup(&self, kind: &str, time: &str, backup: &Backup) -> Result<(), Error> {
         let backups = self.backups();
         let extension = self.keys.current().map_or("jsonl", |_| "jsonl.age");
-        let file = backups.join(format!("{kind}{time}.{extension}"));
+        let own = format!("{kind}{time}.{extension}");
+        let file = backups.join(&own);
         if !file.exists() {
             write(&file, &backup.encode_with(&self.keys))?;
             tracing::info!(file = %file.display(), "backup written");
         }
-        let names = names(&backups)?;
-        let old = names
-            .iter()
-            .rev()
-            .filter(|name| name.starts_with(kind))
-            .skip(BACKUPS_TO_KEEP);
-        for name in old {
+        let mut names = names(&backups)?;
+        names.retain(|name| name.starts_with(kind));
+        let (earlier, later) = names.split_at(names.partition_point(|name| *name <= own));
+        if let Some(name) = later.last().filter(|it| !it.starts_with(&own)) {
+            tracing::warn!(name, "a backup is dated in the future; check the clock");
+        }
+        let newest_first = earlier.iter().rev().chain(later.iter().rev());
+        for name in newest_first.skip(BACKUPS_TO_KEEP) {
             fs::remove_file(backups.join(name)).map_err(Error::file(&backups))?;
         }
         Ok(())

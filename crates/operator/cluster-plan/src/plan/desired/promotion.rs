@@ -117,6 +117,13 @@ fn next(
         .filter(|_| is_new)
         .and_then(|it| it.split(' ').next()?.parse::<CommitId>().ok());
     let chosen = requested.map(|it| it.to_string());
+    if chosen.is_some() {
+        let passed = staging
+            .as_ref()
+            .ok()
+            .and_then(|it| last_passed(it, seconds(spec)));
+        status.passed_over = passed.map(|it| it.name().clone());
+    }
     if let Some(commit) = chosen.or_else(|| status.commit.is_none().then(|| running(observed))?) {
         (status.commit, status.introduced_by) = (Some(commit), None);
         (status.not_before, status.waiting_since) = (Some(Time(now)), None);
@@ -130,6 +137,11 @@ fn next(
             advance(&mut status, staging, seconds(spec));
             follow_pending(&mut status, staging, seconds(spec), now);
             (status.state, status.message) = explain(&status, staging, spec, now);
+            if let (PromotionState::Current, Some(name)) = (status.state, &status.passed_over) {
+                let (from, name) = (&spec.from, short(name));
+                status.message =
+                    format!("a user's choice stays until {from} passes a commit after {name}");
+            }
         }
         Err(cause) => {
             (status.state, status.message, status.due_at) = (PromotionState::Unusable, cause, None);
@@ -164,28 +176,30 @@ fn advance(status: &mut PromotionStatus, staging: &KubernetesClusterStatus, soak
     if let Some(entry) = staging.history.iter().find(is_promoted) {
         status.introduced_by = Some(entry.name().clone());
     }
-    let has_passed = |it: &&HistoryEntry| {
-        it.rollback_of.is_none()
-            && staging
-                .soaked_seconds
-                .get(it.name())
-                .is_some_and(|it| *it >= soak)
-            && !is_withdrawn(staging, it.name())
-    };
-    let Some(entry) = staging.history.iter().find(has_passed) else {
+    let Some(entry) = last_passed(staging, soak) else {
         return;
     };
     let has_same_systems = status.introduced_by.as_ref() == Some(entry.name());
     let is_newer = status.commit.is_none()
         || entry.started_at > status.not_before
-        || status.latest_commit.as_ref() == Some(&entry.commit);
+        || status.latest_commit.as_ref() == Some(&entry.commit)
+            && status.passed_over.as_ref() != Some(entry.name());
     if is_newer && !has_same_systems {
         status.not_before = entry.started_at.clone().max(status.not_before.take());
         (status.introduced_by, status.waiting_since) = (Some(entry.name().clone()), None);
     }
     if is_newer || has_same_systems {
-        status.commit = Some(entry.commit.clone());
+        (status.commit, status.passed_over) = (Some(entry.commit.clone()), None);
     }
+}
+
+fn last_passed(staging: &KubernetesClusterStatus, soak: i64) -> Option<&HistoryEntry> {
+    staging.history.iter().find(|it| {
+        let soaked = staging.soaked_seconds.get(it.name());
+        it.rollback_of.is_none()
+            && soaked.is_some_and(|it| *it >= soak)
+            && !is_withdrawn(staging, it.name())
+    })
 }
 
 /// Whether the last that staging did with these systems was to fail, or to roll them back.
@@ -208,7 +222,11 @@ fn follow_pending(
         .history
         .first()
         .filter(|it| it.rollback_of.is_none());
-    let is_unpromoted = |name: &String| status.introduced_by.as_ref() != Some(name);
+    let is_unpromoted = |name: &String| {
+        [&status.introduced_by, &status.passed_over]
+            .iter()
+            .all(|it| it.as_ref() != Some(name))
+    };
     let pending = current
         .map(HistoryEntry::name)
         .cloned()
@@ -394,7 +412,7 @@ mod tests {
             annotations.insert(PROMOTE.to_owned(), id("e") + " now");
         };
         let asked = decide("c Succeeded 20 soaked", 100, |observed, _| ask(observed));
-        assert_eq!(outcome(&asked), "e Waiting");
+        assert_eq!(outcome(&asked), "e Current");
         let later = decide("d Succeeded 200 soaked", 300, |observed, _| {
             ask(observed);
             observed

@@ -132,6 +132,24 @@ fn read_release(text: &str) -> Option<(i16, i8)> {
     ))
 }
 
+/// Says which ends the name of one of these systems does not tell, unless they are `exempt`.
+pub fn unknown<'a>(
+    systems: impl IntoIterator<Item = &'a str>,
+    exempt: &[Software],
+) -> Option<String> {
+    systems.into_iter().find_map(|path| {
+        let ends = End::of_system(path);
+        let is_unknown = |it: &Software| !exempt.contains(it) && ends.iter().all(|end| end.support.software != *it);
+        let unknown = [Software::NixOS, Software::Nixpkgs].into_iter().filter(is_unknown);
+        let list = Vec::from_iter(unknown.map(|it| format!("{it:?}"))).join(", ");
+        let name = path.split_once('-').map_or(path, |it| it.1).trim_end_matches(".drv");
+        (!list.is_empty()).then(|| format!(
+            "the age of nixpkgs is unknown, because {name} has no date; set `system.nixos.versionSuffix` to \
+             `.DATE.COMMIT` of that input, or `exemptFromSupportCheck: [{list}]`"
+        ))
+    })
+}
+
 /// Keeps the earliest end of each software.
 pub fn earliest(mut ends: Vec<End>) -> Vec<End> {
     ends.sort_by_key(|it| (it.support.software, it.support.ends_at.0));
@@ -222,5 +240,22 @@ mod tests {
             warnings(&ends, on("2027-02-01")),
             [(Software::Kubernetes, expected.to_owned())]
         );
+    }
+
+    #[test]
+    fn a_name_without_a_date_is_unknown_unless_that_is_accepted() {
+        let (nixos, nixpkgs) = (Software::NixOS, Software::Nixpkgs);
+        for (label, exempt, expected) in [
+            ("26.11.20261220.0123abc", vec![], None),
+            ("26.11pre-git", vec![], Some("[Nixpkgs]`")),
+            ("26.11.19700101.dirty", vec![], Some("[Nixpkgs]`")),
+            ("26.11pre-git", vec![nixpkgs], None),
+            ("mine", vec![], Some("[NixOS, Nixpkgs]`")),
+            ("mine", vec![nixos, nixpkgs], None),
+        ] {
+            let found = unknown([&*format!("/nix/store/a-nixos-system-w-{label}")], &exempt);
+            let advice = found.as_ref().and_then(|it| it.rsplit(": ").next());
+            assert_eq!(advice, expected, "{label}");
+        }
     }
 }

@@ -95,6 +95,7 @@ pub fn of(
 
     let mut status = report.counts();
     status.phase = Some(phase);
+    status.authority = crate::plan::desired::identity::authority(observed);
     let deployed = report.deployed(&ready);
     status.history = report.history(deployed.is_some());
     status.revision = deployed

@@ -21,6 +21,7 @@ use crate::plan::known::join::is_join;
 
 use super::assessment::Assessment;
 use super::{backups, defragmentation, deletion, recreation, secret_actions};
+use crate::plan::desired::identity;
 use crate::plan::desired::{proven, renewal, takeover};
 use crate::plan::known::readiness::has_run;
 use crate::plan::permitted::blocker::Blocker;
@@ -35,6 +36,10 @@ pub(crate) fn of(
     let observed = inventory.observed;
     if !has_finalizer(observed) {
         return vec![Action::AddFinalizer];
+    }
+    // A repair or a join would add to the wrong cluster, and a backup would be of it.
+    if observed.restore.is_none() && identity::other(observed).is_some() {
+        return vec![];
     }
     if !observed.orphans.is_empty() {
         let adopt = |orphan: &ObjectVersion| Action::Adopt {
@@ -224,18 +229,17 @@ fn resets(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
 /// Publishes or renews the kubeconfig.
 fn kubeconfig(observed: &Observed, assessment: &Assessment, now: Timestamp) -> Option<Action> {
     match &observed.kubeconfig {
-        KubeconfigState::Verified(kubeconfig) => {
-            Some(Action::PublishKubeconfig(kubeconfig.clone()))
-        }
+        KubeconfigState::Verified(kubeconfig) => (!identity::is_foreign(observed, kubeconfig))
+            .then(|| Action::PublishKubeconfig(kubeconfig.clone())),
         KubeconfigState::Published(published) => {
             let control_plane = &assessment.selection.control_plane.members;
-            renewal::replacement(published, &observed.workload, control_plane, now).map(
-                |(kubeconfig, cause)| Action::RenewKubeconfig {
+            renewal::replacement(published, &observed.workload, control_plane, now)
+                .filter(|(it, _)| !identity::is_foreign(observed, it))
+                .map(|(kubeconfig, cause)| Action::RenewKubeconfig {
                     kubeconfig: kubeconfig.clone(),
                     version: published.version.clone(),
                     cause,
-                },
-            )
+                })
         }
         KubeconfigState::Missing(_) => None,
     }

@@ -185,6 +185,19 @@ pub(crate) fn last(observed: &Observed) -> Option<LastBackup> {
 
 /// The reason and the message of the condition `BackedUp`.
 pub(crate) fn condition(observed: &Observed, now: Timestamp) -> (Reason, String) {
+    let (reason, message) = state(observed, now);
+    match observed.future_backups.last() {
+        Some(name) => (
+            reason,
+            format!(
+                "{message}; {name} is dated in the future and does not count, so check NICO's clock"
+            ),
+        ),
+        None => (reason, message),
+    }
+}
+
+fn state(observed: &Observed, now: Timestamp) -> (Reason, String) {
     let mut status = observed.cluster.status.iter();
     if status.any(|it| it.revision.is_some() && it.distribution.is_some() && it.etcd.is_none())
         && last_own(observed).is_none()

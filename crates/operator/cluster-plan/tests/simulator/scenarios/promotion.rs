@@ -63,8 +63,41 @@ fn a_node_that_goes_down_restarts_the_soak_and_a_user_can_skip_it() {
         ],
     );
     assert!(!has_arrived(&world));
-    world.promote();
+    world.promote(world.clusters[STAGING].head);
     apply(&mut world, &[run(16, 15)]);
+    assert!(has_arrived(&world), "{}", world.recent_log());
+}
+
+#[test]
+fn a_jump_of_the_clock_passes_no_soak() {
+    let mut world = two_clusters();
+    apply(&mut world, &[GOOD, run(20, 15)]);
+    world.set_clock(2 * SOAK);
+    apply(&mut world, &[run(30, 15)]);
+    assert!(!has_arrived(&world));
+    apply(&mut world, &[run(40, 15)]);
+    assert!(has_arrived(&world), "{}", world.recent_log());
+}
+
+#[test]
+fn an_earlier_commit_that_a_user_promotes_stays_until_staging_passes_a_new_one() {
+    let mut world = two_clusters();
+    apply(&mut world, &[GOOD, run(40, 30)]);
+    let earlier = world.clusters[STAGING].head;
+    apply(&mut world, &[GOOD, run(40, 30)]);
+    assert!(has_arrived(&world));
+    world.promote(earlier);
+    apply(
+        &mut world,
+        &[run(20, 30), BOT, Event::Crash(PRODUCTION), run(40, 30)],
+    );
+    let status = world.clusters[PRODUCTION].object.status.clone().unwrap();
+    assert_eq!(
+        crate::commits::systems(&status.revision.unwrap().commit),
+        earlier
+    );
+    assert_eq!(status.promotion.unwrap().due_at, None);
+    apply(&mut world, &[GOOD, run(40, 30)]);
     assert!(has_arrived(&world), "{}", world.recent_log());
 }
 

@@ -36,15 +36,22 @@ impl World {
         });
     }
 
+    /// Sets the clock ahead. No system has run for longer because of that.
+    pub(crate) fn set_clock(&mut self, seconds: i64) {
+        self.now += seconds;
+        for since in self.soaks.as_mut().unwrap().since.values_mut() {
+            *since += seconds;
+        }
+        for cluster in &mut self.clusters {
+            cluster.operator.clock_jumped_at = Some(self.now);
+        }
+    }
+
     /// Does what `nico override --promote` does.
-    pub(crate) fn promote(&mut self) {
-        let staging = &self.clusters[STAGING];
-        self.soaks.as_mut().unwrap().allowed.insert(staging.head);
-        let request = format!(
-            "{} {}",
-            commits::id(staging.unrelated, staging.head),
-            self.now
-        );
+    pub(crate) fn promote(&mut self, commit: usize) {
+        self.soaks.as_mut().unwrap().allowed.insert(commit);
+        let id = commits::id(self.clusters[STAGING].unrelated, commit);
+        let request = format!("{id} {}", self.now);
         (self.clusters[PRODUCTION].object.annotations_mut()).insert(PROMOTE.to_owned(), request);
     }
 

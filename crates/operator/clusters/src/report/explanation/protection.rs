@@ -30,6 +30,36 @@ pub(super) fn other_server(subject: &Subject<'_>) -> Option<Notice> {
     })
 }
 
+/// The notice that explains all other symptoms of a cluster that has come back empty.
+pub(super) fn data_loss(subject: &Subject<'_>) -> Option<Notice> {
+    let concern = subject.concern(Reason::DataLost)?;
+    let (other, name) = (
+        subject.cluster.status.as_ref()?.other_authority()?,
+        &subject.report.name,
+    );
+    let approve = subject.command("approve", name);
+    let next_step = match &other.last_backup {
+        Some(backup) => {
+            let restore = subject.command("etcd restore", &format!("{name} {backup}"));
+            format!("Run {restore}. To go on with the empty cluster instead, run {approve}.")
+        }
+        None => format!(
+            "Bring the data back to {}. To go on with the empty cluster, run {approve}.",
+            other.machine
+        ),
+    };
+    Some(Notice {
+        level: Level::Error,
+        reason: concern.reason.clone(),
+        what: "the cluster has lost its data".to_owned(),
+        cause: concern.message.clone(),
+        machines: vec![other.machine.clone()],
+        next_step,
+        since: Some(concern.since.clone()),
+        ..Notice::default()
+    })
+}
+
 pub(super) fn notices(subject: &Subject<'_>) -> impl Iterator<Item = Notice> {
     deletion(subject)
         .into_iter()

@@ -54,6 +54,7 @@ pub(super) fn notices(subject: &Subject<'_>) -> Vec<Notice> {
     if let Some(notice) = protection::other_server(subject)
         .or_else(|| etcd::restore(subject))
         .or_else(|| requests::stop(subject))
+        .or_else(|| protection::data_loss(subject))
     {
         return vec![notice];
     }

@@ -120,7 +120,8 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster, now: Timestamp) 
 /// The messages of the conditions that need attention although the cluster works.
 fn warnings(status: &KubernetesClusterStatus) -> Vec<String> {
     let is_warning = |condition: &&Condition| match condition.type_.as_str() {
-        kind::SECRETS_PROTECTED | kind::SUPPORTED | kind::BACKED_UP => condition.status == "False",
+        kind::SECRETS_PROTECTED | kind::BACKED_UP => condition.status == "False",
+        kind::SUPPORTED => condition.status != "True",
         kind::KUBECONFIG_AVAILABLE => condition.reason == ClusterReason::KubeconfigEnding.as_str(),
         _ => false,
     };

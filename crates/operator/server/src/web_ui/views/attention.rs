@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use nico_api::explanation::{Level, Notice};
 use nico_api::git_sync::{Severity, Summary};
 use nico_api::reason::ClusterReason::{
-    self, RemovalNotApproved, SettingNotApproved, TaintNotApproved,
+    self, DataLost, RemovalNotApproved, SettingNotApproved, TaintNotApproved,
 };
 use nico_clusters::report::cause::Cause;
 use nico_clusters::report::explanation::advice;
@@ -112,7 +112,7 @@ impl Cluster<'_> {
         let (explanation, namespace) = (&self.report.explanation, &self.report.namespace);
         let needs_approval = matches!(
             ClusterReason::parse(&it.reason),
-            Some(RemovalNotApproved | SettingNotApproved | TaintNotApproved)
+            Some(DataLost | RemovalNotApproved | SettingNotApproved | TaintNotApproved)
         );
         let lines =
             |lines: &[String]| html! { pre.excerpt tabindex="0" { (Text(&lines.join("\n"))) } };

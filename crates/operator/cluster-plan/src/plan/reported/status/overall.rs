@@ -11,7 +11,7 @@ use crate::naming;
 use crate::observed::{OwnedSecret, Source};
 use crate::plan::desired::configuration::JOIN_TOKEN;
 use crate::plan::desired::selection::PlaneSelection;
-use crate::plan::desired::takeover;
+use crate::plan::desired::{identity, takeover};
 use crate::plan::known::etcd::Membership;
 use crate::plan::known::history::last_status;
 use crate::plan::known::listing::list;
@@ -39,6 +39,9 @@ impl Report<'_> {
                 step.unwrap_or_default()
             );
             return ConditionState::new(false, Reason::Restoring, message);
+        }
+        if let Some(other) = identity::other(self.observed) {
+            return ConditionState::new(false, Reason::DataLost, other.to_string());
         }
         if let OwnedSecret::Unusable(problem) = &self.observed.join_token {
             return ConditionState::new(false, problem.reason, &*problem.message);
@@ -197,7 +200,7 @@ impl Report<'_> {
         } else if needs_change
             || self.has_failed()
             || self.quorum_lost().is_some()
-            || ready.reason == Reason::EtcdReadOnly
+            || matches!(ready.reason, Reason::EtcdReadOnly | Reason::DataLost)
         {
             Phase::Failed
         } else if is_established && may_be_ready && serves == [true, true] {

@@ -9,7 +9,7 @@ use super::Report;
 use crate::plan::known::history::last_status;
 
 impl Report<'_> {
-    /// A fault restarts the clock. While the state is merely unknown, as after a restart of NICO, it runs on but passes nothing.
+    /// A fault or a jump of the clock restarts the soak. While the state is merely unknown, as after a restart of NICO, it runs on but passes nothing.
     pub(super) fn set_soak(&self, status: &mut KubernetesClusterStatus) {
         let last = last_status(self.observed);
         status.soaked_seconds = last.soaked_seconds;
@@ -30,7 +30,13 @@ impl Report<'_> {
             .history
             .first()
             .is_some_and(|it| it.name() == entry.name());
-        status.healthy_since = last.healthy_since.filter(|_| is_same);
+        let jump = self
+            .observed
+            .workload
+            .view()
+            .and_then(|it| it.clock_jumped_at);
+        let is_credible = |since: &Time| since.0 <= self.now && jump <= Some(since.0);
+        status.healthy_since = last.healthy_since.filter(|it| is_same && is_credible(it));
         if condition::is_true(&status.conditions, kind::READY)
             && self.observed.workload.uncertainty(self.now).is_none()
         {

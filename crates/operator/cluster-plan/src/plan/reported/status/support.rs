@@ -1,6 +1,6 @@
 //! The condition `Supported`, and the dates behind it.
 
-use nico_api::condition;
+use nico_api::condition::{self, ConditionStatus};
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, Software, conditions as kind};
 use nico_api::reason::ClusterReason as Reason;
 
@@ -27,17 +27,12 @@ impl Report<'_> {
             .min()
             .or_else(|| Version::read(&last?.version));
         let kubernetes = oldest.and_then(|it| End::of_kubernetes(it, self.inventory.distribution));
+        let exempt = &self.observed.cluster.spec.exempt_from_support_check;
+        let unknown = support::unknown(systems.clone(), exempt);
         let mut ends =
             support::earliest(systems.flat_map(End::of_system).chain(kubernetes).collect());
-        ends.retain(|it| {
-            !self
-                .observed
-                .cluster
-                .spec
-                .exempt_from_support_check
-                .contains(&it.support.software)
-        });
-        if ends.is_empty() {
+        ends.retain(|it| !exempt.contains(&it.support.software));
+        if ends.is_empty() && unknown.is_none() {
             return condition::remove(&mut status.conditions, kind::SUPPORTED);
         }
         let (software, warnings): (Vec<_>, Vec<_>) =
@@ -46,20 +41,24 @@ impl Report<'_> {
             Some(Software::NixOS) => Reason::NixosEndOfLife,
             Some(Software::Kubernetes) => Reason::KubernetesEndOfLife,
             Some(Software::Nixpkgs) => Reason::NixpkgsOutdated,
+            None if unknown.is_some() => Reason::SupportUnknown,
             None => Reason::SupportCurrent,
         };
-        let message = match warnings.is_empty() {
-            true => "no support ends within 30 days".to_owned(),
-            false => warnings.join(". "),
+        let (truth, message) = match (warnings.is_empty(), unknown) {
+            (false, _) => (ConditionStatus::False, warnings.join(". ")),
+            (true, Some(unknown)) => (ConditionStatus::Unknown, unknown),
+            (true, None) => (
+                ConditionStatus::True,
+                "no support ends within 30 days".to_owned(),
+            ),
         };
-        let (truth, generation) = (warnings.is_empty().into(), status.observed_generation);
         condition::set(
             &mut status.conditions,
             kind::SUPPORTED,
             truth,
             reason,
             message,
-            generation,
+            status.observed_generation,
             self.now,
         );
         status.support = ends.into_iter().map(|it| it.support).collect();

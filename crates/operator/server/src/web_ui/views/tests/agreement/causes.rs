@@ -95,7 +95,7 @@ const RANKED: [(Situation, &[&str]); 12] = [
     (Case::downgrade, &["Set `rollout.allowVersion: 1.30.4`"]),
     (
         |it| it.set_rollout(json!({"order": "WorkersFirst"})).downgrade(),
-        &["cp-01 will be downgraded"],
+        &["cp-01 would be downgraded"],
     ),
     (
         |it| {
