@@ -1763,6 +1763,9 @@ spec:
                 description: The CA by which NICO recognizes the cluster.
                 nullable: true
                 properties:
+                  incarnation:
+                    description: Its hash, as in `status.incarnation` of an EtcdBackup.
+                    type: string
                   keys:
                     description: >-
                       Short hashes of its public keys. A CA that has one of them is the same, renewed
@@ -1790,7 +1793,13 @@ spec:
                     - incarnation
                     - machine
                     type: object
+                  since:
+                    description: The time at which it took the place of an earlier CA.
+                    format: date-time
+                    nullable: true
+                    type: string
                 required:
+                - incarnation
                 - keys
                 type: object
               blockers:

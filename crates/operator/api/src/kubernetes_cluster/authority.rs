@@ -1,7 +1,11 @@
 //! The CA by which a cluster is recognized.
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+use crate::EtcdBackup;
+use crate::etcd_backup::Trigger;
 
 /// The CA of a cluster's API.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -9,9 +13,25 @@ use serde::{Deserialize, Serialize};
 pub struct Authority {
     /// Short hashes of its public keys. A CA that has one of them is the same, renewed or rotated.
     pub keys: Vec<String>,
+    /// Its hash, as in `status.incarnation` of an EtcdBackup.
+    pub incarnation: String,
+    /// The time at which it took the place of an earlier CA.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub since: Option<Time>,
     /// Another CA that serves in its place, which means that the cluster has lost its data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other: Option<OtherAuthority>,
+}
+
+impl Authority {
+    /// Whether a backup can be of the cluster with this CA. A renewal changes the incarnation, so another one proves nothing.
+    pub fn may_own(&self, backup: &EtcdBackup) -> bool {
+        let has = |incarnation: &str| backup.incarnation() == Some(incarnation);
+        has(&self.incarnation)
+            || backup.spec.trigger != Trigger::Restore
+                && self.since.iter().all(|it| it.0 <= backup.time())
+                && !self.other.iter().any(|it| has(&it.incarnation))
+    }
 }
 
 /// A CA that has taken the place of the cluster's.

@@ -61,6 +61,7 @@ impl Subject<'_> {
             service: sentence(&self.service()),
             healthy: ready == total
                 && self.concern(ClusterReason::EtcdReadOnly).is_none()
+                && self.concern(ClusterReason::DataLost).is_none()
                 && !self.report.silent
                 && !etcd::has_no_leader(self)
                 && self.report.running().is_some(),
@@ -206,6 +207,9 @@ impl Subject<'_> {
     }
 
     fn service(&self) -> String {
+        if self.concern(ClusterReason::DataLost).is_some() {
+            return "the new cluster has none of the earlier one's objects".to_owned();
+        }
         let report = self.report;
         let (ready, total) = report.nodes();
         let nodes = format!("{ready} of {total} nodes are ready");

@@ -1,26 +1,35 @@
 //! Recognizes a cluster by its CA. A control plane that has lost its data starts as a new, empty cluster, whose
 //! kubeconfig works.
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::EtcdBackup;
 use nico_api::kubernetes_cluster::{Authority, OtherAuthority};
 use nico_api::labels::APPROVED_INCARNATION;
 
-use crate::kubeconfig::{Contents, Kubeconfig};
+use crate::kubeconfig::Kubeconfig;
 use crate::observed::{KubeconfigState, Observed};
 
 /// The value of `status.authority`.
-pub(crate) fn authority(observed: &Observed) -> Option<Box<Authority>> {
-    Some(Box::new(Authority {
-        keys: known_keys(observed)?,
-        other: other(observed),
-    }))
+pub(crate) fn authority(observed: &Observed, now: Timestamp) -> Option<Box<Authority>> {
+    let mut known = known(observed)?;
+    known.since = stored(observed).and_then(|before| match share_a_key(before, &known.keys) {
+        true => before.since.clone(),
+        false => Some(Time(now)),
+    });
+    known.other = other(observed);
+    Some(Box::new(known))
+}
+
+/// Whether a backup may be of this cluster, and not of an earlier or an empty one with its name.
+pub(crate) fn may_own(observed: &Observed, backup: &EtcdBackup) -> bool {
+    stored(observed).is_none_or(|it| it.may_own(backup))
 }
 
 /// Whether a kubeconfig that was read from a host is that of another cluster.
 pub(crate) fn is_foreign(observed: &Observed, found: &Kubeconfig) -> bool {
-    let keys = found.contents().ca_keys();
-    known_keys(observed).is_some_and(|known| !known.iter().any(|it| keys.contains(it)))
+    known(observed).is_some_and(|it| !share_a_key(&it, &found.contents().ca_keys()))
         && !is_approved(observed, &found.contents().incarnation())
 }
 
@@ -39,7 +48,9 @@ pub(crate) fn other(observed: &Observed) -> Option<OtherAuthority> {
             .cloned();
     };
     let incarnation = found.contents().incarnation();
-    let is_earlier = |it: &&EtcdBackup| it.is_good() && it.incarnation() != Some(&incarnation);
+    let is_earlier = |it: &&EtcdBackup| {
+        it.is_good() && may_own(observed, it) && it.incarnation() != Some(&incarnation)
+    };
     let last_backup = observed.backups.iter().rfind(is_earlier);
     is_foreign(observed, found).then(|| OtherAuthority {
         machine: found.machine().to_string(),
@@ -49,17 +60,29 @@ pub(crate) fn other(observed: &Observed) -> Option<OtherAuthority> {
 }
 
 /// The kubeconfig's Secret may be deleted or overwritten, so it counts only while it works, or if the status has no keys.
-fn known_keys(observed: &Observed) -> Option<Vec<String>> {
+fn known(observed: &Observed) -> Option<Authority> {
     let published = match &observed.kubeconfig {
-        KubeconfigState::Published(it) => it.contents.as_ref().ok().map(Contents::ca_keys),
+        KubeconfigState::Published(it) => it.contents.as_ref().ok(),
         KubeconfigState::Verified(_) | KubeconfigState::Missing(_) => None,
     };
-    let status = observed.cluster.status.as_ref();
-    let stored = status.and_then(|it| Some(it.authority.as_ref()?.keys.clone()));
-    match observed.workload.view() {
-        Some(_) => published.or(stored),
-        None => stored.or(published),
+    match (published, stored(observed)) {
+        (Some(contents), stored) if stored.is_none() || observed.workload.view().is_some() => {
+            Some(Authority {
+                keys: contents.ca_keys(),
+                incarnation: contents.incarnation(),
+                ..Authority::default()
+            })
+        }
+        (_, stored) => stored.cloned(),
     }
+}
+
+fn stored(observed: &Observed) -> Option<&Authority> {
+    observed.cluster.status.as_ref()?.authority.as_deref()
+}
+
+fn share_a_key(authority: &Authority, keys: &[String]) -> bool {
+    authority.keys.iter().any(|it| keys.contains(it))
 }
 
 fn is_approved(observed: &Observed, incarnation: &String) -> bool {

@@ -95,7 +95,7 @@ pub fn of(
 
     let mut status = report.counts();
     status.phase = Some(phase);
-    status.authority = crate::plan::desired::identity::authority(observed);
+    status.authority = crate::plan::desired::identity::authority(observed, now);
     let deployed = report.deployed(&ready);
     status.history = report.history(deployed.is_some());
     status.revision = deployed

@@ -17,6 +17,7 @@ use crate::action::Action;
 use crate::observed::Observed;
 
 use super::rollout::RolloutPlan;
+use crate::plan::desired::identity;
 use crate::plan::permitted::blocker::Blocker;
 
 const NOT_YET: &str = "etcd has not been backed up yet";
@@ -34,7 +35,8 @@ fn interval(observed: &Observed) -> Option<Duration> {
 }
 
 fn last_good(observed: &Observed) -> Option<&EtcdBackup> {
-    observed.backups.iter().rfind(|it| it.is_good())
+    let mut all = observed.backups.iter();
+    all.rfind(|it| it.is_good() && identity::may_own(observed, it))
 }
 
 /// The last good backup, unless it is older than the cluster, and so may be of a deleted one with the same name.
@@ -215,7 +217,11 @@ fn state(observed: &Observed, now: Timestamp) -> (Reason, String) {
     }
     let good = last_good(observed);
     // A request that nothing takes up must not pass for the first backup.
-    let since = good.or(observed.backups.first()).map(EtcdBackup::time);
+    let mut own = observed
+        .backups
+        .iter()
+        .filter(|it| identity::may_own(observed, it));
+    let since = good.or(own.next()).map(EtcdBackup::time);
     let late = since.zip(interval(observed));
     let late = late.filter(|(since, interval)| has_elapsed(*since, *interval * 2, now));
     match (late, last(observed)) {

@@ -27,11 +27,16 @@ fn lost(has_secret: bool) -> World {
     let mut world = World::of_one_control_plane().applied().with_secrets();
     world.step();
     let empty = of_empty_cluster().contents().incarnation();
-    for (second, incarnation) in [(500, "own"), (900, &empty)] {
-        let status = json!({"phase": "Succeeded", "incarnation": incarnation});
+    for (second, incarnation, trigger) in [
+        (500, "own", Trigger::Schedule),
+        (600, "undone", Trigger::Restore),
+        (900, &empty, Trigger::Schedule),
+    ] {
+        let status =
+            json!({"phase": "Succeeded", "incarnation": incarnation, "startedAt": at(second)});
         world.observed.backups.push(EtcdBackup {
             status: from_value(status).unwrap(),
-            ..EtcdBackup::request(&world.observed.cluster, Trigger::Schedule, at(second))
+            ..EtcdBackup::request(&world.observed.cluster, trigger, at(second))
         });
     }
     world.observed.workload = Workload::Unreachable {
@@ -78,6 +83,8 @@ fn the_loss_is_remembered_until_the_own_ca_responds() {
     let mut world = lost(true);
     world.observed.cluster.status = Some(world.plan().status);
     find(&mut world, None);
+    let last = world.plan().status.last_backup.unwrap();
+    assert_eq!(last.name, world.observed.backups[0].name_any());
     assert_eq!(condition(&world, kind::READY).1, "DataLost");
     world.observed.workload = reachable(vec![]);
     assert_ne!(condition(&world, kind::READY).1, "DataLost");
