@@ -1,4 +1,4 @@
-name: nico check
+name: nico gitops check
 description: Checks a GitOps repository (Flux, Talos, NICO) for mistakes before they are merged
 inputs:
   path:
@@ -8,7 +8,7 @@ inputs:
     description: "The lowest severity that fails the step: error, warning or info."
     default: warning
   arguments:
-    description: Additional arguments for `nico check`, such as `--baseline baseline.yaml`.
+    description: Additional arguments for `nico gitops check`, such as `--baseline baseline.yaml`.
     default: ""
   sarif:
     description: A file to write a SARIF report to, for code scanning.
@@ -59,7 +59,7 @@ runs:
         if [ -n "$SARIF" ]; then
           # Findings are no failure yet: the annotations come next, and decide. What could not be checked is.
           status=0
-          "$NICO" check "${arguments[@]}" --format sarif >"$SARIF" || status=$?
+          "$NICO" gitops check "${arguments[@]}" --format sarif >"$SARIF" || status=$?
           [ "$status" -lt 3 ] || exit "$status"
         fi
-        "$NICO" check "${arguments[@]}" ${SINCE:+--since "$SINCE"} --format github
+        "$NICO" gitops check "${arguments[@]}" ${SINCE:+--since "$SINCE"} --format github

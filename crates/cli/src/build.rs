@@ -27,7 +27,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "DIR")]
     root: Option<PathBuf>,
     /// Print the objects that this Flux Kustomization applies. The repository root is then detected as in `nico
-    /// check`.
+    /// gitops check`.
     #[arg(long, value_name = "NAMESPACE/NAME")]
     kustomization: Option<String>,
     /// Entry directory of the cluster to use, if several clusters have this Kustomization.

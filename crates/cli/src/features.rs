@@ -11,21 +11,10 @@ const DEVELOPMENT: &[&str] = &["apiserver", "sandbox"];
 /// The optional commands of each feature.
 const COMMANDS: &[(&str, &[&str])] = &[
     ("dev", DEVELOPMENT),
-    (
-        "gitops",
-        &[
-            "app",
-            "bootstrap",
-            "build",
-            "charts",
-            "check",
-            "diff",
-            "gitops",
-        ],
-    ),
+    ("gitops", &["app", "bootstrap", "charts", "gitops"]),
     ("health", &["flux", "health"]),
     ("mesh", &["mesh", "sandbox netmaker"]),
-    ("server", &["backup", "restore", "server"]),
+    ("server", &["server"]),
     ("talos", &["talos", "sandbox talos"]),
 ];
 
@@ -91,7 +80,7 @@ mod tests {
     #[test]
     fn a_command_of_a_disabled_feature_names_the_feature() {
         for (line, feature) in [
-            ("nico check --since main", "`gitops`"),
+            ("nico gitops check --since main", "`gitops`"),
             ("nico help health", "`health`"),
             ("nico sandbox netmaker", "`mesh`"),
         ] {

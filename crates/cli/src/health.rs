@@ -60,7 +60,7 @@ pub(crate) struct Arguments {
     ///
     /// This adds one request for each Node with volumes and one for each tunnel Pod. It requires permission to get
     /// `nodes/proxy` and `pods/log`.
-    #[arg(long, alias = "closer")]
+    #[arg(long)]
     deep: bool,
     /// Output format.
     #[arg(

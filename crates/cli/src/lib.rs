@@ -104,12 +104,6 @@ enum Command {
     Apply(apply::Arguments),
     Sync(Box<sync::Arguments>),
     Kubeconfig(kubeconfig::Arguments),
-    /// Former name of `nico server backup`.
-    #[cfg(feature = "server")]
-    Backup(server::backup::BackupArguments),
-    /// Former name of `nico server restore`.
-    #[cfg(feature = "server")]
-    Restore(server::backup::RestoreArguments),
     /// Run the operator against an existing management cluster.
     ///
     /// Runs the controllers for Machines, NixosConfigurations, MachineOperations, KubernetesClusters, EtcdBackups and
@@ -165,15 +159,6 @@ enum Command {
     #[cfg(feature = "gitops")]
     #[command(subcommand)]
     Gitops(gitops::Command),
-    /// Former name of `nico gitops check`.
-    #[cfg(feature = "gitops")]
-    Check(Box<check::Arguments>),
-    /// Former name of `nico gitops build`.
-    #[cfg(feature = "gitops")]
-    Build(build::Arguments),
-    /// Former name of `nico gitops diff`.
-    #[cfg(feature = "gitops")]
-    Diff(diff::Arguments),
     #[cfg(feature = "gitops")]
     App(Box<app::Arguments>),
     #[cfg(feature = "gitops")]
@@ -224,10 +209,6 @@ pub fn nico() -> ExitCode {
         Command::Apply(arguments) => block_on(apply::run(arguments)).map(done),
         Command::Sync(arguments) => block_on(sync::run(*arguments)),
         Command::Kubeconfig(arguments) => block_on(kubeconfig::run(arguments)).map(done),
-        #[cfg(feature = "server")]
-        Command::Backup(arguments) => block_on(server::backup::back_up(arguments)).map(done),
-        #[cfg(feature = "server")]
-        Command::Restore(arguments) => server::backup::restore(&arguments).map(done),
         Command::Operator(arguments) => block_on(operator::run(*arguments)).map(done),
         Command::Pause(arguments) => block_on(clusters::pause::run(arguments, true)).map(done),
         Command::Resume(arguments) => block_on(clusters::pause::run(arguments, false)).map(done),
@@ -264,12 +245,6 @@ pub fn nico() -> ExitCode {
         Command::Flux(arguments) => return flux::run(&arguments),
         #[cfg(feature = "gitops")]
         Command::Gitops(command) => return gitops::run(&command),
-        #[cfg(feature = "gitops")]
-        Command::Check(arguments) => return check::run(&arguments),
-        #[cfg(feature = "gitops")]
-        Command::Build(arguments) => return build::run(&arguments),
-        #[cfg(feature = "gitops")]
-        Command::Diff(arguments) => return diff::run(&arguments),
         #[cfg(feature = "gitops")]
         Command::App(arguments) => return app::run(&arguments),
         #[cfg(feature = "gitops")]
@@ -314,11 +289,7 @@ fn refuse(error: clap::Error, words: &[OsString]) -> ! {
     let words = option_order::commands_first(&command(), words);
     let error = features::explain_missing_command(error, &words);
     let name = words.get(1).and_then(|name| name.to_str());
-    if matches!(
-        name,
-        Some("app" | "build" | "charts" | "check" | "diff" | "flux" | "gitops" | "health")
-    ) && error.use_stderr()
-    {
+    if matches!(name, Some("app" | "charts" | "flux" | "gitops" | "health")) && error.use_stderr() {
         // The exit code reports the failure even if printing fails.
         let _ = error.print();
         std::process::exit(COULD_NOT_CHECK.into());

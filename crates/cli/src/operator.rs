@@ -90,7 +90,7 @@ pub(crate) async fn run(standalone: Standalone) -> anyhow::Result<()> {
         names => (Namespaces::Only(names), Issuer::Installer),
     };
     if let Some(settings) = standalone.admission.settings(arguments.namespace(&client)) {
-        let address = nico_admission::serve_with(client.clone(), settings, issuer, stop.clone())
+        let address = nico_admission::serve(client.clone(), settings, issuer, stop.clone())
             .await
             .context("cannot serve the admission webhook; choose another --admission-port")?;
         info!(%address, "serving the admission webhook");
@@ -295,7 +295,7 @@ async fn control(
     }
     tokio::spawn(namespaces::warn_of_sharing(context.clone()));
     let evaluator = nico_machines::configuration::Evaluator::default();
-    let machines = nico_machines::run_with_evaluator(
+    let machines = nico_machines::run(
         context.clone(),
         arguments.machines(),
         metrics.machines,
@@ -310,7 +310,7 @@ async fn control(
         let evaluator = evaluator.clone();
         Box::pin(async move { evaluator.evaluate(&configurations).await })
     });
-    let clusters = nico_clusters::run_with_comparer(
+    let clusters = nico_clusters::run(
         context.clone(),
         arguments.clusters(),
         metrics.clusters,
@@ -331,7 +331,7 @@ async fn control(
         Ok(())
     };
     let notifications = async {
-        nico_notifications::run_with_web_ui(context.clone(), sync_directory.is_some(), url).await;
+        nico_notifications::run(context.clone(), sync_directory.is_some(), url).await;
         Ok(())
     };
     let netboot = async {

@@ -64,8 +64,8 @@ mod tests {
                 "machines -n a exec key -- ls -l",
                 "machines exec -n a key -- ls -l",
             ),
-            ("check folder graph", "check folder graph"),
-            ("check -- graph", "check -- graph"),
+            ("gitops check folder graph", "gitops check folder graph"),
+            ("gitops check -- graph", "gitops check -- graph"),
             ("-n", "-n"),
         ] {
             assert_eq!(

@@ -1,6 +1,5 @@
 //! `nico sandbox`: NICO with hosts made of Linux namespaces, and stand-ins for what it talks to.
 
-mod deprecated;
 #[cfg(feature = "mesh")]
 mod netmaker;
 #[cfg(feature = "talos")]
@@ -77,12 +76,6 @@ enum Command {
     /// Run a simulated k0s.
     #[command(hide = true, name = "k0s")]
     K0s(Simulation),
-    /// Register a simulated Node and send its heartbeats (deprecated).
-    #[command(hide = true)]
-    Kubelet(deprecated::Kubelet),
-    /// Run an etcd member (deprecated).
-    #[command(hide = true)]
-    Etcd(deprecated::Etcd),
 }
 
 #[derive(Args)]
@@ -168,8 +161,6 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<()> {
             Command::Up(arguments) => up(&arguments).await,
             Command::Clean => clean(),
             Command::Firmware { attempts } => Ok(nico_sandbox::netboot::boot(attempts)?),
-            Command::Kubelet(arguments) => deprecated::kubelet(arguments).await,
-            Command::Etcd(arguments) => deprecated::etcd(arguments).await,
             #[cfg(feature = "mesh")]
             Command::Netmaker(arguments) => netmaker::run(&arguments).await,
             #[cfg(feature = "talos")]

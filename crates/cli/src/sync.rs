@@ -77,7 +77,6 @@ enum Command {
         target: Target,
     },
     /// Stop applying commits and correcting drift.
-    #[command(visible_alias = "suspend")]
     Pause(Target),
     /// Resume a paused sync.
     Resume(Target),

@@ -4,7 +4,6 @@ mod activation;
 mod apply_secrets;
 mod copies;
 mod crash;
-mod deprecated;
 mod etcd_members;
 mod git_servers;
 mod host_trouble;

@@ -33,7 +33,11 @@ async fn a_build_and_a_copy_tell_how_far_they_are_and_an_error_stays_whole() -> 
     )?;
     let commit = one.push("first", "")?;
     one.configure(json!({})).await?;
-    progress(&one, "building nixos-system-web-99.11.20991101.sandbox, 1 of 1").await?;
+    progress(
+        &one,
+        "building nixos-system-web-99.11.20991101.sandbox, 1 of 1",
+    )
+    .await?;
     std::fs::write(gate, "")?;
     progress(&one, "kB, 0 B/s").await?;
     one.on_host("touch /var/go")?;
@@ -63,7 +67,11 @@ async fn a_machine_of_another_architecture_than_the_operator_builds_for_itself()
     one.write("build.sh", "until [ -e /var/go ]; do sleep 0.1; done")?;
     let commit = one.push("first", "")?;
     one.configure(json!({})).await?;
-    progress(&one, "building nixos-system-web-99.11.20991101.sandbox, 1 of 1").await?;
+    progress(
+        &one,
+        "building nixos-system-web-99.11.20991101.sandbox, 1 of 1",
+    )
+    .await?;
     one.on_host("touch /var/go")?;
     one.applied(&commit).await?;
     one.lab.stack.stop_operator();

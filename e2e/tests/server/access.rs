@@ -100,7 +100,7 @@ async fn roles_and_expiries_are_enforced_and_changes_are_logged_with_their_autho
         );
     }
     for forbidden in [
-        "backup -",
+        "server backup -",
         "server login",
         "server logout",
         "server kubeconfig create x --role view",
@@ -190,7 +190,7 @@ async fn the_kubeconfig_of_an_earlier_release_is_revoked_for_good_with_all_it_cr
     let token = request["status"]["token"].as_str().context("a token")?;
     let robot =
         format!("--kubeconfig /dev/null --server {url} --insecure-skip-tls-verify --token {token}");
-    laptop.nico("backup before.jsonl")?;
+    laptop.nico("server backup before.jsonl")?;
 
     let (of_lost, of_robot) = (
         watch(&laptop, "--kubeconfig lost").await?,
@@ -241,7 +241,7 @@ async fn the_kubeconfig_of_an_earlier_release_is_revoked_for_good_with_all_it_cr
             fs::remove_dir_all(laptop.path(directory))?;
         }
         if let Some(arguments) = restore {
-            let said = laptop.nico(&format!("restore {arguments}"))?;
+            let said = laptop.nico(&format!("server restore {arguments}"))?;
             ensure!(said.contains("are valid again") != is_revoked, "{said}");
         }
         let _server = serve(&laptop, &kubeconfigs).await?;

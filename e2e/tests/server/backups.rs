@@ -61,7 +61,7 @@ pub(crate) fn unpack_format_2(laptop: &Laptop) -> Result<()> {
 
 /// The lines of the objects in a data folder.
 fn objects(laptop: &Laptop, folder: &str) -> Result<Vec<String>> {
-    let backup = laptop.nico(&format!("backup - --data {folder}"))?;
+    let backup = laptop.nico(&format!("server backup - --data {folder}"))?;
     Ok(backup
         .lines()
         .filter(|line| line.starts_with(r#"{"key""#))
@@ -88,21 +88,26 @@ async fn killed_at_any_write_of_a_backup_or_a_restore_nothing_is_lost() -> Resul
     let (server, _) = laptop.serve().await?;
     server.says("leading").await?;
     laptop.apply(&machine("older"))?;
-    laptop.nico("backup older.jsonl")?;
+    laptop.nico("server backup older.jsonl")?;
     ensure!(laptop.path("older.jsonl").metadata()?.permissions().mode() & 0o777 == 0o600);
     laptop.apply(&machine("newer"))?;
-    laptop.expect("restore older.jsonl --force", 1, "is in use")?;
-    laptop.nico("backup newer.jsonl")?;
+    laptop.expect("server restore older.jsonl --force", 1, "is in use")?;
+    laptop.nico("server backup newer.jsonl")?;
     server.stop().await?;
-    let kills = kill_at_each(&laptop, WRITES, "backup newer.jsonl --data data", || {
-        laptop
-            .nico("restore newer.jsonl --force --data other")
-            .map(drop)
-    })?;
+    let kills = kill_at_each(
+        &laptop,
+        WRITES,
+        "server backup newer.jsonl --data data",
+        || {
+            laptop
+                .nico("server restore newer.jsonl --force --data other")
+                .map(drop)
+        },
+    )?;
     ensure!(kills >= 4, "{kills}");
 
-    laptop.expect("restore older.jsonl", 1, "--force")?;
-    laptop.nico("restore older.jsonl --force --data other")?;
+    laptop.expect("server restore older.jsonl", 1, "--force")?;
+    laptop.nico("server restore older.jsonl --force --data other")?;
     let (older, newer) = (objects(&laptop, "other")?, objects(&laptop, "data")?);
     let (older_id, newer_id) = (server_id(&older)?, server_id(&newer)?);
     // Two restores of a backup differ in the server's ID, and in nothing else.
@@ -112,23 +117,28 @@ async fn killed_at_any_write_of_a_backup_or_a_restore_nothing_is_lost() -> Resul
         Ok(Vec::from_iter(objects.iter().map(|it| it.replace(&id, &older_id))) == older)
     };
     ensure!(!equals_older(&newer)?);
-    let kills = kill_at_each(&laptop, WRITES, "restore older.jsonl --force", || {
-        let now = objects(&laptop, "data")?;
-        if now != newer {
-            ensure!(
-                equals_older(&now)?,
-                "it has neither all old objects nor all new ones"
-            );
-            ensure!(server_id(&now)? != newer_id, "it has the original's ID");
-            let backups = fs::read_dir(laptop.path("data/backups"))?.flatten();
-            let replaced = backups
-                .map(|it| it.path())
-                .find(|it| it.is_dir())
-                .context("the replaced objects")?;
-            ensure!(objects(&laptop, &replaced.to_string_lossy())? == newer);
-        }
-        Ok(())
-    })?;
+    let kills = kill_at_each(
+        &laptop,
+        WRITES,
+        "server restore older.jsonl --force",
+        || {
+            let now = objects(&laptop, "data")?;
+            if now != newer {
+                ensure!(
+                    equals_older(&now)?,
+                    "it has neither all old objects nor all new ones"
+                );
+                ensure!(server_id(&now)? != newer_id, "it has the original's ID");
+                let backups = fs::read_dir(laptop.path("data/backups"))?.flatten();
+                let replaced = backups
+                    .map(|it| it.path())
+                    .find(|it| it.is_dir())
+                    .context("the replaced objects")?;
+                ensure!(objects(&laptop, &replaced.to_string_lossy())? == newer);
+            }
+            Ok(())
+        },
+    )?;
     ensure!(kills >= 20, "{kills}");
     ensure!(equals_older(&objects(&laptop, "data")?)?);
     Ok(())
@@ -221,7 +231,7 @@ async fn a_machine_that_was_installed_after_the_backup_keeps_its_disk() -> Resul
         "apiVersion": "nio.homystack.com/v1alpha1", "kind": "MachineOperation", "metadata": {"name": "reboot"},
         "spec": {"machineRef": {"name": "absent"}, "type": "Reboot"},
     }))?;
-    laptop.nico("backup backup.jsonl")?;
+    laptop.nico("server backup backup.jsonl")?;
     drop(server);
 
     // These hosts have no disks to install to: this is the mark that an installation leaves.
@@ -232,7 +242,7 @@ async fn a_machine_that_was_installed_after_the_backup_keeps_its_disk() -> Resul
         format!("#!/bin/sh\n: >{}\n", laptop.path("wiped").display()),
     )?;
     fs::set_permissions(installer, fs::Permissions::from_mode(0o755))?;
-    laptop.nico("restore backup.jsonl --force")?;
+    laptop.nico("server restore backup.jsonl --force")?;
     let _server = laptop.serve().await?;
     laptop.expect("machines", 3, "is paused after restoring the backup")?;
     let operations = output(&mut laptop.shell("kubectl get machop -o name")?)?;

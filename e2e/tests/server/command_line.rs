@@ -55,7 +55,7 @@ async fn the_habits_of_kubectl_work() -> Result<()> {
         ("-A status", "/clusters/0/name", "home"),
         ("-A plan", "/0/name", "home"),
         ("machines", "/machines/0/name", "cp-01"),
-        ("check explain FLX023", "/id", "FLX023"),
+        ("gitops check explain FLX023", "/id", "FLX023"),
     ] {
         let print = |format| run(&format!("kubectl nico -o {format} {command} || [ $? = 3 ]"));
         let forms: [Value; 2] = [

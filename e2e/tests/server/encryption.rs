@@ -69,7 +69,7 @@ async fn a_directory_is_encrypted_with_its_backups_and_opens_only_with_the_curre
     ensure!(plaintext(&laptop)?.lines().count() >= 7);
 
     let server = serve(&laptop, "--age-key-file first").await?;
-    laptop.expect("backup first.age", 0, "is encrypted")?;
+    laptop.expect("server backup first.age", 0, "is encrypted")?;
     laptop.expect("server kubeconfig list", 0, "local  admin  Valid")?;
     server.stop().await?;
     ensure!(plaintext(&laptop)?.is_empty(), "{}", plaintext(&laptop)?);
@@ -80,8 +80,8 @@ async fn a_directory_is_encrypted_with_its_backups_and_opens_only_with_the_curre
     let before = shell(&laptop, checksums)?;
     for command in [
         "server --listen :0",
-        "backup - --data data",
-        "restore first.age --force",
+        "server backup - --data data",
+        "server restore first.age --force",
     ] {
         laptop.expect(command, 1, "is encrypted; pass its key")?;
         laptop.expect(
@@ -100,20 +100,20 @@ async fn a_directory_is_encrypted_with_its_backups_and_opens_only_with_the_curre
     let server = serve(&laptop, "--age-key-file second --age-key-file first").await?;
     server.stop().await?;
     laptop.expect(
-        "backup - --data data --age-key-file first",
+        "server backup - --data data --age-key-file first",
         1,
         "another age key",
     )?;
     let old = "data/backups/replaced-20200101T000000.000Z.jsonl.age";
     laptop.expect(
-        &format!("restore {old} --force --age-key-file first"),
+        &format!("server restore {old} --force --age-key-file first"),
         1,
         "another age key",
     )?;
     laptop
         .environment
         .push(("NICO_AGE_KEY_FILE", "second".to_owned()));
-    laptop.nico(&format!("restore {old} --force"))?;
+    laptop.nico(&format!("server restore {old} --force"))?;
     let server = serve(&laptop, "").await?;
     shell(&laptop, "kubectl get secret deleted")?;
     server.stop().await?;
@@ -128,12 +128,12 @@ async fn age_decrypts_the_backups_and_its_own_files_are_restored() -> Result<()>
     }
     let laptop = laptop()?;
     let script = r#"age-keygen -o key 2>&1
-        nico backup plain.jsonl --data data
+        nico server backup plain.jsonl --data data
         age -e -i key -o by-age plain.jsonl
         nico server restore by-age --age-key-file key --data restored
         nico server backup by-nico --age-key-file key --data restored
         age -d -i key -o decrypted.jsonl by-nico
-        nico restore decrypted.jsonl --data decrypted
+        nico server restore decrypted.jsonl --data decrypted
         grep -qF "$(grep /secrets/default/kept plain.jsonl)" decrypted.jsonl
         test "$(cat restored/format decrypted/format | xargs)" = '3 2'"#;
     shell(&laptop, script).map(drop)
@@ -152,7 +152,7 @@ fn kill_while_encrypting(calls: &str, steps: usize) -> Result<()> {
         &laptop,
         &format!(
             "cp -a data/backups/replaced-* replaced
-            {{ nico backup - --data data; cat data/backups/daily-*; nico backup - --data replaced; }} | {objects}"
+            {{ nico server backup - --data data; cat data/backups/daily-*; nico server backup - --data replaced; }} | {objects}"
         ),
     )?;
     // With a port that is taken, the server exits right after the encryption.
@@ -174,7 +174,7 @@ fn kill_while_encrypting(calls: &str, steps: usize) -> Result<()> {
             laptop.expect(&start, 1, "cannot listen")?;
             ensure!(plaintext(&laptop)?.is_empty(), "{}", plaintext(&laptop)?);
             let script = format!(
-                "{{ nico backup - --data data --age-key-file {key} | age -d -i {key}
+                "{{ nico server backup - --data data --age-key-file {key} | age -d -i {key}
                 for file in data/backups/*.age; do age -d -i {key} $file; done; }} | {objects}"
             );
             ensure!(

@@ -206,7 +206,7 @@ async fn a_failed_bring_up_goes_on_after_a_reconcile_and_an_old_backup_changes_n
         "cluster home reads another repository with Secret home-git",
     )?;
 
-    laptop.nico("backup backup.jsonl")?;
+    laptop.nico("server backup backup.jsonl")?;
     shell(
         &laptop,
         "cd clusters && echo '    minHealthyTime: 0s' >>manifests/cluster.yaml
@@ -225,7 +225,7 @@ async fn a_failed_bring_up_goes_on_after_a_reconcile_and_an_old_backup_changes_n
     let before = activations();
     drop(server);
     fs::remove_dir_all(laptop.data())?;
-    laptop.nico("restore backup.jsonl")?;
+    laptop.nico("server restore backup.jsonl")?;
     let (server, _) = laptop.serve().await?;
     laptop.expect("machines --cluster home", 0, "w     Ready")?;
     laptop.expect("status", 0, "is paused after restoring the backup")?;

@@ -96,7 +96,7 @@ async fn a_full_disk_is_reported_everywhere_and_writes_resume_without_a_restart(
     for words in ["is full", "is not in PATH", "before"] {
         ensure!(page.contains(words), "{words} in {page}");
     }
-    laptop.nico("backup full.jsonl")?;
+    laptop.nico("server backup full.jsonl")?;
 
     fs::remove_file(disk.join("filler"))?;
     wait_for_readiness("200 200 200").await?;

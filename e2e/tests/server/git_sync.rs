@@ -80,10 +80,10 @@ async fn a_server_takes_over_applied_objects_follows_its_webhook_and_waits_after
         ensure!(said.contains(error) && said.contains(&invalid), "{said}");
     }
 
-    laptop.nico("backup before.jsonl")?;
+    laptop.nico("server backup before.jsonl")?;
     drop(server);
     let fixed = push("w.yaml", machine("w").to_string())?;
-    laptop.nico("restore before.jsonl --force")?;
+    laptop.nico("server restore before.jsonl --force")?;
     let (server, _) = laptop.serve().await?;
     laptop.expect("sync --timeout 1s", 1, "did not finish")?;
     laptop.nico("server resume")?;

@@ -76,7 +76,7 @@ struct Stored {
 impl Stored {
     /// Reads a backup, which is created with these arguments.
     fn read(laptop: &Laptop, arguments: &str, round: usize, commit: &str) -> Result<Self> {
-        let backup = laptop.nico(&format!("backup - {arguments}"))?;
+        let backup = laptop.nico(&format!("server backup - {arguments}"))?;
         let lines = backup.lines().filter(|line| line.starts_with(r#"{"key""#));
         let objects = lines.map(|line| Ok(serde_json::from_str::<Value>(line)?["object"].take()));
         let objects = objects.collect::<Result<Vec<_>>>()?;

@@ -121,7 +121,7 @@ async fn a_machine_in_git_is_removed_by_the_commit_that_the_user_has_seen() -> R
     })
     .await?;
 
-    laptop.nico("sync suspend")?;
+    laptop.nico("sync pause")?;
     question("w-2", "the Git sync is suspended").map(drop)
 }
 

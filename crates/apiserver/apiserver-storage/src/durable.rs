@@ -3,7 +3,7 @@
 //! Reads, watches and the history are those of [`Memory`]; every write is in the database, and
 //! on the disk, before anybody sees it. One thread writes: what comes in while it waits for the
 //! disk is written together next time, so that many writers do not wait in turn. The exception are
-//! [heartbeats](Durable::open_with_heartbeats).
+//! [heartbeats](Durable::open_with).
 //!
 //! After a failed write, such as on a full disk, all writes are refused until the disk has room and
 //! the database has been reopened. Reads continue meanwhile.
@@ -70,26 +70,15 @@ impl Durable {
     /// # Errors
     /// If the directory is in use, holds something else, or cannot be read.
     pub fn open(directory: &Path) -> Result<Self, OpenError> {
-        Self::open_with_history(directory, HISTORY)
+        Self::open_with(directory, HISTORY, None, None)
     }
 
-    /// Makes a directory with these entries, in one transaction. `revision` is the newest one there.
+    /// Makes a directory with these entries, in one transaction. `revision` is the newest one there. The values are
+    /// encrypted if there is a cipher.
     ///
     /// # Errors
     /// As [`Self::open`].
     pub fn import(
-        directory: &Path,
-        revision: Revision,
-        entries: &[Stored],
-    ) -> Result<(), OpenError> {
-        Self::import_with_cipher(directory, revision, entries, None)
-    }
-
-    /// As [`Self::import`], and encrypts the values if there is a cipher.
-    ///
-    /// # Errors
-    /// As [`Self::open`].
-    pub fn import_with_cipher(
         directory: &Path,
         revision: Revision,
         entries: &[Stored],
@@ -103,32 +92,15 @@ impl Durable {
         })
     }
 
-    /// As [`Self::open`], and remembers this many changes for watches and old reads.
+    /// As [`Self::open`], and remembers `history` changes for watches and old reads. A directory that was created with a
+    /// cipher needs the same one.
     ///
-    /// # Errors
-    /// As [`Self::open`].
-    pub fn open_with_history(directory: &Path, history: usize) -> Result<Self, OpenError> {
-        Self::open_with_cipher(directory, history, None)
-    }
-
-    /// As [`Self::open_with_history`]. A directory that was created with a cipher needs the same one.
-    ///
-    /// # Errors
-    /// As [`Self::open`].
-    pub fn open_with_cipher(
-        directory: &Path,
-        history: usize,
-        cipher: Option<Arc<dyn Cipher>>,
-    ) -> Result<Self, OpenError> {
-        Self::open_with_heartbeats(directory, history, cipher, None)
-    }
-
-    /// As [`Self::open_with_cipher`]. An update for which `is_heartbeat(key, old, new)` holds is acknowledged before it is on the
+    /// An update for which `is_heartbeat(key, old, new)` holds is acknowledged before it is on the
     /// disk, so a crash may lose it. Each value that can have heartbeats therefore gets a new revision here.
     ///
     /// # Errors
     /// As [`Self::open`].
-    pub fn open_with_heartbeats(
+    pub fn open_with(
         directory: &Path,
         history: usize,
         cipher: Option<Arc<dyn Cipher>>,

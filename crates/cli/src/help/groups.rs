@@ -88,16 +88,7 @@ pub(crate) const LISTED: &[Group] = &[
 #[cfg(any(test, all(feature = "mesh", feature = "talos")))]
 pub(crate) const PLUMBING: Group = Group {
     heading: "Plumbing",
-    commands: &[
-        "apiserver",
-        "crds",
-        "man",
-        "backup",
-        "restore",
-        "check",
-        "build",
-        "diff",
-    ],
+    commands: &["apiserver", "crds", "man"],
 };
 
 #[cfg(any(test, all(feature = "mesh", feature = "talos")))]

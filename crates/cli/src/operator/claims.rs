@@ -90,13 +90,12 @@ impl Claims {
 
     async fn unclaimed(&self) -> kube::Result<Namespaces> {
         let by_name = ListParams::default().fields(&format!("metadata.name={CLAIM}"));
-        match Api::<Lease>::all(self.client.clone()).list(&by_name).await {
-            // The first releases of the RBAC rules lack this right, which `other_leaders` reports.
-            Err(kube::Error::Api(status)) if status.code == 403 => Ok(Namespaces::ALL),
-            claims => Ok(Namespaces::AllExcept(
-                claims?.iter().filter_map(ResourceExt::namespace).collect(),
-            )),
-        }
+        let claims = Api::<Lease>::all(self.client.clone())
+            .list(&by_name)
+            .await?;
+        Ok(Namespaces::AllExcept(
+            claims.iter().filter_map(ResourceExt::namespace).collect(),
+        ))
     }
 
     async fn claim_all(&mut self, names: &BTreeSet<String>) -> Option<Namespaces> {

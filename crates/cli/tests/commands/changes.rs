@@ -1,4 +1,4 @@
-//! `nico diff` and `nico check --since` in Git repositories, with charts from a registry, and in the GitHub Action.
+//! `nico gitops diff` and `nico gitops check --since` in Git repositories, with charts from a registry, and in the GitHub Action.
 
 use std::fs;
 use std::process::Command;
@@ -82,10 +82,10 @@ fn revisions_mean_what_they_mean_to_git() {
     }
     assert_eq!(home.run("git status --short"), "?? draft.yaml\n");
     home.expect(
-        "mkdir new && cd new && map inner data && nico diff main",
+        "mkdir new && cd new && map inner data && nico gitops diff main",
         "1 object: 1 added",
     );
-    home.expect("echo [ >new.yaml && nico diff", "exit 2");
+    home.expect("echo [ >new.yaml && nico gitops diff", "exit 2");
 }
 
 #[test]
@@ -93,9 +93,9 @@ fn only_what_a_change_adds_is_reported() {
     let home = Home::new();
     home.run("git switch -qc topic && git mv old.yaml moved.yaml && sed -i '1i # more' moved.yaml");
     let silent = "1 file, 1 document: 0 errors, 0 warnings, 1 from before the change\n";
-    assert_eq!(home.run("nico check --since main"), silent);
+    assert_eq!(home.run("nico gitops check --since main"), silent);
     home.expect(
-        "map new date && nico check --since main",
+        "map new date && nico gitops check --since main",
         "1 error, 0 warnings, 1 from before the change\nexit 2",
     );
 }
@@ -149,18 +149,24 @@ async fn charts_are_fetched_only_if_that_is_allowed_and_only_once() {
     ));
     tokio::spawn(axum::serve(listener, Router::new().route("/{name}", get(file))).into_future());
     let images = "images\n-web:1.0.0\n+web:2.0.0\n";
-    home.expect("nico diff --helm", "1 changed\nnot rendered: 1 HelmRelease");
-    home.expect("nico diff --charts ../served", images);
-    home.expect("nico diff --pull", images);
-    home.expect("mv ../served ../gone && nico diff --helm", images);
-    home.expect("nico diff HEAD HEAD --helm", "no object changes");
-    home.expect("rm -r ~/.cache && nico check --pull", "404 Not Found");
     home.expect(
-        "cp ../gone/web-2* . && nico check --helm -o json",
+        "nico gitops diff --helm",
+        "1 changed\nnot rendered: 1 HelmRelease",
+    );
+    home.expect("nico gitops diff --charts ../served", images);
+    home.expect("nico gitops diff --pull", images);
+    home.expect("mv ../served ../gone && nico gitops diff --helm", images);
+    home.expect("nico gitops diff HEAD HEAD --helm", "no object changes");
+    home.expect(
+        "rm -r ~/.cache && nico gitops check --pull",
+        "404 Not Found",
+    );
+    home.expect(
+        "cp ../gone/web-2* . && nico gitops check --helm -o json",
         "\"rendered\": 1",
     );
     home.expect(
-        "nico diff --helm",
+        "nico gitops diff --helm",
         "1 object: 1 changed\nbefore, not rendered",
     );
 }

@@ -23,7 +23,6 @@ pub mod containers;
 mod control_group;
 mod daemon;
 mod demo;
-mod deprecated;
 pub mod distribution;
 pub mod flake;
 pub mod host;
@@ -44,10 +43,6 @@ pub mod tutorial;
 
 pub use command::CommandError;
 pub use demo::{DemoError, DemoOptions, Kubernetes, UpOptions, demo, up};
-#[allow(deprecated, reason = "re-exported for compatibility")]
-pub use deprecated::{
-    EtcdError, EtcdOptions, KubeletError, KubeletOptions, Peer, Role, etcd, kubelet,
-};
 pub use k0s::{K0sError, k0s};
 pub use k3s::{K3sError, k3s, rke2};
 #[cfg(feature = "flux")]

@@ -28,7 +28,7 @@ mod values;
 pub use charts::{Options, charts, pending_charts};
 pub use error::Error;
 pub use installation::{Installation, Outcome, Tell};
-pub use ready::{pending_ready, ready};
+pub use ready::ready;
 pub use secrets::{pending_secrets, secrets};
 pub use settings::{CHART_VERSION, Mirror, Settings};
 pub use target::Target;

@@ -45,8 +45,5 @@ pub mod yaml;
 
 pub use config::Config;
 pub use finding::{Finding, Severity};
-/// The former name of [`kustomize`].
-#[doc(hidden)]
-pub use kustomize as build;
 pub use load::Repository;
 pub use settings::Settings;

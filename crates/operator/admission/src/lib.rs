@@ -35,7 +35,6 @@ pub struct Settings {
 }
 
 /// The source of the webhook's certificate.
-#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Issuer {
     /// The operator creates the Secret, and sets the `caBundle`.
@@ -51,19 +50,6 @@ pub enum Issuer {
 /// # Errors
 /// Fails if the port cannot be bound.
 pub async fn serve(
-    client: Client,
-    settings: Settings,
-    shutdown: CancellationToken,
-) -> Result<SocketAddr, ListenError> {
-    serve_with(client, settings, Issuer::Operator, shutdown).await
-}
-
-/// Like [`serve`], with a choice of who issues the certificate.
-///
-/// # Errors
-/// See [`serve`].
-#[doc(hidden)]
-pub async fn serve_with(
     client: Client,
     settings: Settings,
     issuer: Issuer,

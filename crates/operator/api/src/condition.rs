@@ -20,9 +20,6 @@ pub enum ConditionStatus {
     Unknown,
 }
 
-/// Former name of [`ConditionStatus`].
-pub type Truth = ConditionStatus;
-
 impl ConditionStatus {
     /// Returns the value of the `status` field.
     pub const fn as_str(self) -> &'static str {

@@ -192,7 +192,6 @@ pub struct GitSyncStatus {
 }
 
 /// The preview of a branch for one cluster.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BranchPreview {
     /// Name of the branch.

@@ -22,7 +22,6 @@ pub const PREVIOUS_SPEC: &str = "nico.homystack.com/previous-spec";
 
 /// Annotation on a NixosConfiguration during an update: the machine's update before it, as JSON, if the rollout of that one
 /// never finished. If the node fails after its turn, a rollback undoes both.
-#[doc(hidden)]
 pub const SUPERSEDED_UPDATE: &str = "nico.homystack.com/superseded-update";
 
 /// Annotation on a NixosConfiguration: the time at which a rollout started to update the machine
@@ -42,12 +41,10 @@ pub const FAILED_ROLLOUT: &str = "nico.homystack.com/failed-rollout";
 pub const HEALTH_CHECK: &str = "nico.homystack.com/health-check";
 
 /// Label on a ServiceAccount in a workload cluster: the role of the kubeconfig that `nico kubeconfig --user` has created.
-#[doc(hidden)]
 pub const USER_ROLE: &str = "nico.homystack.com/user-role";
 
 /// Annotation on a ServiceAccount in a workload cluster: the time (RFC 3339) at which its kubeconfig expires. Changing
 /// it does not change the kubeconfig.
-#[doc(hidden)]
 pub const USER_EXPIRES: &str = "nico.homystack.com/user-expires";
 
 /// Annotation on a NixosConfiguration: the watch over its node, from its update to the end of `rollout.watchTime`, as JSON.
@@ -150,7 +147,6 @@ pub const STAGE_RESET: &str = "nico.homystack.com/stage-reset";
 
 /// Annotation on the NixosConfiguration of a leaving machine: the commit from which its reset system is built, because its own
 /// has failed or is unproven.
-#[doc(hidden)]
 pub const RESET_COMMIT: &str = "nico.homystack.com/reset-commit";
 
 /// Annotation on a NixosConfiguration, with the boot ID of `status.trial`: the system becomes the boot default.
@@ -262,21 +258,15 @@ pub const MOVED: &str = "nico.homystack.com/moved";
 pub const PAUSED_AFTER_RESTORE: &str = "nico.homystack.com/held";
 
 /// Annotation on the operator's Lease during `nico server move`, with the stage of the move. The server is read-only meanwhile.
-#[doc(hidden)]
 pub const SERVER_MOVE: &str = "nico.homystack.com/server-move";
 
 /// Annotation on the Machine on which NICO runs: `true` if NICO could log in through another machine before the last
 /// activation, and otherwise `false`.
-#[doc(hidden)]
 pub const OUTSIDE_LOGIN: &str = "nico.homystack.com/outside-login";
 
 /// Annotation on a KubernetesCluster with `spec.promotion`: a commit that it gets without a soak, and the time of that request,
 /// separated by a space. Each value takes effect once. `nico override --promote` sets it.
-#[doc(hidden)]
 pub const PROMOTE: &str = "nico.homystack.com/promote";
-
-/// Former name of [`PAUSED_AFTER_RESTORE`].
-pub const HELD: &str = PAUSED_AFTER_RESTORE;
 
 /// Label on an object that is synced from Git: the name of its GitSync.
 pub const SYNC: &str = "nico.homystack.com/sync";

@@ -45,7 +45,6 @@ pub mod references;
 pub mod remediation;
 mod schema;
 pub mod settings;
-#[doc(hidden)]
 pub mod stored;
 mod unreadable;
 

@@ -441,7 +441,6 @@ impl Machine {
     }
 
     /// Whether NICO itself runs on the host.
-    #[doc(hidden)]
     pub fn runs_nico(&self) -> bool {
         let mut status = self.status.iter();
         status.any(|it| condition::is_true(&it.conditions, conditions::RUNS_NICO))

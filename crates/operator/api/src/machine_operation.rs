@@ -302,7 +302,6 @@ impl OperationType {
 
 impl MachineOperation {
     /// Whether the host has accepted the step `Halt`, and has not been seen to power off.
-    #[doc(hidden)]
     pub fn awaits_power_off(&self) -> bool {
         let has_accepted = self.status.iter().any(|it| it.powered_off_at.is_some());
         self.spec.shutdown.is_some() && has_accepted && !self.is_finished()

@@ -89,7 +89,6 @@ impl Boot {
 }
 
 /// The NixOS release of new flakes and of the installer. A test compares `examples/flake` and the manual with it.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! nixos_release {
     () => {

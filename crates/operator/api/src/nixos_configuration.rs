@@ -360,7 +360,6 @@ impl NixosConfiguration {
 
     /// The commit of the reset system, unless [`labels::RESET_COMMIT`] names another. A staged commit may be broken, so the
     /// applied one takes its place.
-    #[doc(hidden)]
     pub fn own_reset_commit(&self) -> &str {
         let applied = self
             .status

@@ -16,15 +16,12 @@ pub const VERSION: &str = "nico.homystack.com/version";
 
 /// Name of the Lease with which an operator that is limited to namespaces claims each of them. Its holder is the
 /// operator's own namespace.
-#[doc(hidden)]
 pub const CLAIM: &str = "nico-namespace";
 
 /// Annotation on the operator's Lease: the namespaces to which the operator is limited, separated by commas.
-#[doc(hidden)]
 pub const NAMESPACES: &str = "nico.homystack.com/namespaces";
 
 /// The advice for whatever would take NICO's own host away from it.
-#[doc(hidden)]
 pub const MOVE_ADVICE: &str = "move the server first, with `nico server move`";
 
 /// Age at which a Lease counts as stale. This is several times the lease duration, to allow for
@@ -69,7 +66,6 @@ pub fn absence<'a>(leases: impl IntoIterator<Item = &'a Lease>, now: Timestamp) 
 
 /// Returns those of the Leases named [`LEASE`] whose operators may manage `namespace`: the ones that are limited to it,
 /// or else the ones for all namespaces.
-#[doc(hidden)]
 pub fn responsible<'a>(
     leases: impl IntoIterator<Item = &'a Lease>,
     namespace: &str,

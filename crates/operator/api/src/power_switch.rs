@@ -51,15 +51,12 @@ pub struct Switch {
     /// The reason why the goal was given up. The power is still restored.
     pub failure: Option<String>,
     /// The step of a remediation that has asked for the switch.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub step: Option<Step>,
     /// The time before which the device was not told to cut the power.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cut_requested_at: Option<Timestamp>,
     /// For [`Goal::Wake`]: the boot in which the host hangs instead of powering off.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hanging_boot_id: Option<String>,
 }
@@ -69,7 +66,6 @@ impl stored::Record for Switch {
 }
 
 /// The origin of a switch.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Requester {
     /// A user's operation, or `nico start`.
@@ -121,7 +117,6 @@ impl Switch {
     }
 
     /// Who has asked for the switch.
-    #[doc(hidden)]
     pub fn requester(&self) -> Requester {
         match (self.automatic, self.step, self.goal) {
             (false, ..) => Requester::User,

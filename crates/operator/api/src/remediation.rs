@@ -111,11 +111,9 @@ pub struct Record {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub down_before: Vec<String>,
     /// The boot ID of the host, while it responds. It is empty if the host has reported none.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub boot_id: Option<String>,
     /// The number of times that the host has booted or begun to respond during the current failure, and the last time.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub returns: Option<(u32, Timestamp)>,
 }
@@ -153,7 +151,6 @@ impl Record {
     }
 
     /// Whether the remediation knows that the host responds with this boot ID.
-    #[doc(hidden)]
     pub fn knows_boot(&self, boot_id: &str) -> bool {
         (self.boot_id.as_deref()).is_some_and(|known| known.is_empty() || known == boot_id)
     }

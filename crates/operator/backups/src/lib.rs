@@ -21,7 +21,6 @@ mod server_copy;
 mod ssh_keys;
 mod storage;
 mod stored;
-#[doc(hidden)]
 pub mod transfer;
 
 pub use archive::{Manifest, verify_file};
@@ -30,6 +29,5 @@ pub use backup::holders::choose as choose_holders;
 pub use controller::run;
 pub use environment::{Directory, Settings};
 pub use server_copy::store_server_backup;
-#[doc(hidden)]
 pub use server_copy::{BackupKeys, fetch_server_backup};
 pub use ssh_keys::SshKey;

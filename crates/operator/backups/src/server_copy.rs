@@ -18,7 +18,6 @@ const DAYS_TO_KEEP: usize = 7;
 const SERIES: &str = "server-";
 
 /// The keys with which a cluster's backups are encrypted.
-#[doc(hidden)]
 pub struct BackupKeys(Keys);
 
 impl BackupKeys {
@@ -69,7 +68,6 @@ pub async fn store_server_backup(
 }
 
 /// Downloads the newest backup of a server from `BUCKET/[PREFIX/]NAMESPACE/CLUSTER`, with the `AWS_` variables of the environment.
-#[doc(hidden)]
 pub async fn fetch_server_backup(location: &str) -> io::Result<Vec<u8>> {
     let parts = Vec::from_iter(location.split('/').filter(|it| !it.is_empty()));
     let [bucket, prefix @ .., namespace, cluster] = &parts[..] else {

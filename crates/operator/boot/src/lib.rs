@@ -8,7 +8,6 @@
 
 mod compare;
 mod declared;
-#[doc(hidden)]
 pub mod encryption;
 pub mod facts;
 mod problem;

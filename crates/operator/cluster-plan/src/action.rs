@@ -146,7 +146,6 @@ pub enum Action {
         has_passed: bool,
     },
     /// Sets or removes the commit from which a leaving machine gets its reset system in place of its own.
-    #[doc(hidden)]
     ChooseReset {
         /// The machine.
         machine: MachineName,

@@ -34,7 +34,6 @@ struct Observation {
 
 impl Leases {
     /// The time of each Node's last renewal. The Node's own clock counts only between the operator's two observations.
-    #[doc(hidden)]
     pub fn renewals(&self) -> BTreeMap<String, Timestamp> {
         let time = |it: &Renewal| it.written.max(it.not_before).min(it.seen_at);
         (self

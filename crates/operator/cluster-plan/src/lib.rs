@@ -12,7 +12,6 @@
 
 pub mod action;
 pub mod contact;
-#[doc(hidden)]
 pub mod fixtures;
 pub mod kubeconfig;
 pub mod leases;

@@ -3,7 +3,6 @@
 //! This module only defines data: the cluster controller fills it in, and [`crate::plan`] reads it.
 
 pub mod components;
-#[doc(hidden)]
 pub mod pods;
 mod workload;
 
@@ -67,13 +66,10 @@ pub struct Observed {
     /// The result of resolving `spec.gitRepo` and `spec.ref`.
     pub source: Source,
     /// The decision by which `source` has a promoted commit.
-    #[doc(hidden)]
     pub promotion: Option<Box<nico_api::kubernetes_cluster::PromotionStatus>>,
     /// The causes for which [hosts](crate::plan::queries::unlocks_to_test) cannot unlock their disks.
-    #[doc(hidden)]
     pub unlock_problems: BTreeMap<MachineName, String>,
     /// The soak times of the clusters that follow this one.
-    #[doc(hidden)]
     pub soak_seconds: Vec<i64>,
     /// The evaluation of the [configurations of a pending adoption](crate::plan::queries::configurations_to_evaluate).
     pub evaluation: FlakeEvaluation,

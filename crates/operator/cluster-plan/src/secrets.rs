@@ -102,14 +102,6 @@ pub(crate) fn key_source<'a>(cluster: &KubernetesCluster, machine: &'a Machine) 
     login_of(cluster, machine).filter(|_| cluster.spec.delivers_ssh_key())
 }
 
-/// Whether a machine's active configuration references the Secret. A staged one does not count.
-pub fn runs_with(configuration: &NixosConfiguration, secret: &str) -> bool {
-    references(
-        active_spec(configuration, &NodeChange::of(configuration)),
-        secret,
-    )
-}
-
 /// The spec that the machine runs, as opposed to one that is only staged.
 pub(crate) fn active_spec<'a>(
     configuration: &'a NixosConfiguration,

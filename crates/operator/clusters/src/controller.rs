@@ -46,42 +46,13 @@ pub enum RunError {
     Ended,
 }
 
-/// Runs the cluster controller until the context is shut down.
+/// Runs the cluster controller until the context is shut down. A cluster is offered for adoption once `evaluator` has
+/// evaluated its flake, and a commit starts a rollout only if `comparer` finds that it changes a system.
 ///
 /// # Errors
 /// Returns [`RunError`] if the controller stops unexpectedly. An error in one cluster is reported
 /// on that cluster instead.
-pub async fn run(context: Context, settings: Settings, metrics: Metrics) -> Result<(), RunError> {
-    let hosts = ssh_hosts(&context, &settings);
-    run_with(context, settings, metrics, hosts).await
-}
-
-/// Like `run`, but a cluster is not offered for adoption until `evaluator` has evaluated its flake.
-///
-/// # Errors
-/// See [`run`].
-pub async fn run_with_evaluator(
-    context: Context,
-    settings: Settings,
-    metrics: Metrics,
-    evaluator: Evaluator,
-) -> Result<(), RunError> {
-    let hosts = ssh_hosts(&context, &settings);
-    control(
-        context,
-        settings,
-        metrics,
-        hosts,
-        Evaluations::new(Some(evaluator), None),
-    )
-    .await
-}
-
-/// Like [`run_with_evaluator`], but a commit starts a rollout only if `comparer` finds that it changes a system.
-///
-/// # Errors
-/// See [`run`].
-pub async fn run_with_comparer(
+pub async fn run(
     context: Context,
     settings: Settings,
     metrics: Metrics,
@@ -99,7 +70,7 @@ pub async fn run_with_comparer(
     .await
 }
 
-/// Like `run`, but uses `hosts` instead of SSH to run scripts on machines.
+/// Like [`run`] for tests: `hosts` takes the place of SSH, and nothing is evaluated.
 ///
 /// # Errors
 /// See [`run`].

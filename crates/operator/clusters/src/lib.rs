@@ -38,7 +38,7 @@ pub mod transitions;
 mod triggers;
 pub mod workload;
 
-pub use controller::{RunError, run, run_with, run_with_comparer, run_with_evaluator};
+pub use controller::{RunError, run, run_with};
 pub use metrics::Metrics;
 #[cfg(test)]
 use nico_cluster_plan::fixtures;

@@ -21,7 +21,6 @@ pub struct Inspection {
     /// The host's own etcd member.
     pub etcd: LocalEtcd,
     /// Whether that member accepts connections, although it is down. A member that has started without a quorum does so.
-    #[doc(hidden)]
     pub etcd_listens: bool,
     /// The distribution's systemd service.
     pub service: Service,
@@ -44,7 +43,6 @@ pub struct Inspection {
     /// with which the server last worked.
     pub token: Option<TokenId>,
     /// The major and minor version of the data of the host's etcd member, unless no rollback could replace that etcd.
-    #[doc(hidden)]
     pub etcd_version: Option<(u32, u32)>,
 }
 

@@ -76,7 +76,6 @@ pub async fn evict(
 
 /// Whether a drain has to move the Pod. Mirror Pods and those of DaemonSets would come back, and
 /// finished ones do no harm.
-#[doc(hidden)]
 pub fn has_to_move(pod: &Pod) -> bool {
     let is_mirror = pod
         .annotations()

@@ -20,7 +20,6 @@ pub async fn fetch(client: &Client, cluster: &KubernetesCluster) -> Result<Strin
 ///
 /// # Errors
 /// See [`fetch`].
-#[doc(hidden)]
 pub async fn fetch_checked(
     client: &Client,
     cluster: &KubernetesCluster,
@@ -130,7 +129,6 @@ pub fn forget(own: &str, published: &str) -> Option<(String, Vec<String>)> {
 }
 
 /// Points the entries of a kubeconfig that have the CA of `like` at `url`. Returns `None` if it has no such entry.
-#[doc(hidden)]
 pub fn redirect(own: &str, like: &str, url: &str) -> Option<String> {
     const CA: &str = "certificate-authority-data";
     let (mut own, like) = (parse(own).ok()?, parse(like).ok()?);

@@ -22,7 +22,6 @@ pub mod manifests;
 mod members;
 pub mod preflight;
 mod programs;
-#[doc(hidden)]
 pub mod users;
 mod virtual_ip;
 mod yaml_edit;

@@ -38,7 +38,6 @@ pub use nico_api::names::{CommitId, GitUrl};
 #[cfg(feature = "test-server")]
 pub use nico_git_server as test_server;
 pub use push::{Branch, NewCommit, PushError};
-#[doc(hidden)]
 pub use resolve::branches;
 pub use resolve::{default_branch, resolve};
 pub use server_access::ServerAccess;

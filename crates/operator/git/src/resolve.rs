@@ -60,7 +60,6 @@ pub async fn default_branch(
 }
 
 /// Lists the branches that match one of `patterns`, in which `*` stands for any text, with their heads.
-#[doc(hidden)]
 pub async fn branches(
     url: &GitUrl,
     patterns: &[String],

@@ -29,7 +29,6 @@ mod tree;
 pub use metrics::{Metrics, descriptions as metric_descriptions};
 pub use nix::host::HostError;
 pub use nix::host::cluster::replace_join_token;
-#[doc(hidden)]
 pub use nix::is_version_warning as is_nix_version_warning;
 pub use nix::{check_tools, check_version as check_nix_version};
 pub use settings::Settings;
@@ -55,19 +54,11 @@ pub enum Error {
     Operation,
 }
 
-/// Runs the controllers until `context` shuts down.
+/// Runs the controllers, and serves the requests to `evaluator`, until `context` shuts down.
 ///
 /// # Errors
 /// Returns [`Error`](enum@Error) if a controller cannot start or stops unexpectedly.
-pub async fn run(context: Context, settings: Settings, metrics: Metrics) -> Result<(), Error> {
-    run_with_evaluator(context, settings, metrics, Evaluator::default()).await
-}
-
-/// Like [`run`], and also serves the requests to `evaluator`.
-///
-/// # Errors
-/// See [`run`].
-pub async fn run_with_evaluator(
+pub async fn run(
     context: Context,
     settings: Settings,
     metrics: Metrics,
@@ -109,10 +100,4 @@ pub async fn run_with_evaluator(
         operations,
     )?;
     Ok(())
-}
-
-/// Former name of [`check_nix_version`].
-#[deprecated(note = "renamed to `check_nix_version`")]
-pub async fn look_at_nix_version() {
-    check_nix_version().await;
 }

@@ -37,12 +37,8 @@ const TICK: Duration = Duration::from_secs(1);
 const CHECK: Duration = Duration::from_mins(1);
 
 /// Runs until the context is shut down. `has_syncs` says whether the API has GitSyncs.
-pub async fn run(context: Context, has_syncs: bool) {
-    run_with_web_ui(context, has_syncs, None).await;
-}
-
-/// Like [`run`]. Messages link to the NICO server at `url`.
-pub async fn run_with_web_ui(context: Context, has_syncs: bool, url: Option<&str>) {
+/// Messages link to the NICO server at `url`.
+pub async fn run(context: Context, has_syncs: bool, url: Option<&str>) {
     let (clusters, writer) = reflector::store();
     let events = context
         .watch::<DeserializeGuard<KubernetesCluster>>(watcher::Config::default())

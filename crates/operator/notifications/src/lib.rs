@@ -16,5 +16,5 @@ mod response;
 mod store;
 mod topics;
 
-pub use controller::{run, run_with_web_ui};
+pub use controller::run;
 pub use store::test_results;

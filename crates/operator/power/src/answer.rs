@@ -21,12 +21,10 @@ pub struct Answer {
     /// Whether the host has responded between two answers that it is off.
     pub is_contradicted: bool,
     /// What the plugs do after their own restart.
-    #[doc(hidden)]
     pub boot_state: BootState,
 }
 
 /// What plugs do after their own restart.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BootState {
     /// They supply power, or do not tell.

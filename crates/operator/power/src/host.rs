@@ -24,7 +24,6 @@ pub fn is_own_boot(id: &str) -> bool {
 }
 
 /// Whether this process runs on the host of a Machine. The address tells if the facts are from an earlier boot.
-#[doc(hidden)]
 pub fn is_own(machine: &Machine) -> bool {
     let is_local = |address: IpAddr| {
         // This only selects a route, and sends nothing.

@@ -28,6 +28,5 @@ mod web;
 
 pub use control::{PowerControl, Reading};
 pub use error::Error;
-#[doc(hidden)]
 pub use host::is_own as is_own_host;
 pub use host::is_own_boot;

@@ -57,7 +57,6 @@ pub async fn preview(
 }
 
 /// Like [`preview`], for a server whose own work comes first.
-#[doc(hidden)]
 pub async fn preview_in_background(client: &Client, request: &Request) -> Result<Preview, Error> {
     preview_with(Systems::in_background(), client, request, &|_| {}).await
 }

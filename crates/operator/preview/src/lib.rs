@@ -19,7 +19,6 @@ mod compare;
 mod derivations;
 mod error;
 mod evaluate;
-#[doc(hidden)]
 pub mod installed;
 mod manifests;
 pub mod render;
@@ -29,7 +28,6 @@ mod source;
 mod system;
 
 pub use adoption::systems_to_adopt;
-#[doc(hidden)]
 pub use clusters::preview_in_background;
 pub use clusters::{Request, preview};
 pub use error::Error;

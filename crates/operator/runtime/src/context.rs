@@ -23,7 +23,6 @@ pub struct Context {
     pub fence: Fence,
 }
 
-#[doc(hidden)]
 impl Context {
     /// The namespaces that the controllers manage.
     pub fn namespaces(&self) -> &Namespaces {

@@ -29,18 +29,15 @@ pub mod deletion;
 pub mod events;
 pub mod files;
 pub mod finalizers;
-#[doc(hidden)]
 pub mod kubeconfig;
 pub mod leader;
 pub mod metrics;
-#[doc(hidden)]
 pub mod namespaces;
 pub mod other_leaders;
 pub mod paging;
 pub mod process;
 pub mod proxy;
 pub mod redaction;
-#[doc(hidden)]
 pub mod removed_apis;
 pub mod server;
 pub mod server_status;
@@ -49,5 +46,4 @@ pub mod status;
 pub mod telemetry;
 pub mod unreadable;
 
-#[doc(hidden)]
 pub use nico_clock as clock;

@@ -39,7 +39,6 @@ pub async fn watch(context: Context, name: &str) {
 }
 
 /// Like [`watch`], but reports only the holders of the Leases for which `is_rival` is true.
-#[doc(hidden)]
 pub async fn watch_rivals(context: Context, name: &str, is_rival: fn(&Lease) -> bool) {
     let Context {
         client,

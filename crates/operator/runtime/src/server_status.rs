@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 pub const PATH: &str = "/nico/status";
 
 /// The file in a data directory whose server runs on another host. It has the URL of that server.
-#[doc(hidden)]
 pub const MOVED_FILE: &str = "moved";
 
 /// The problems of a NICO server. Each text is a lowercase clause that ends with advice.

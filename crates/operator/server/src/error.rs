@@ -41,7 +41,7 @@ pub enum Error {
         known: u32,
     },
     /// The file is not a backup, or is incomplete.
-    #[error("not a valid `nico backup` file: {0}")]
+    #[error("not a valid `nico server backup` file: {0}")]
     Damaged(&'static str),
     /// A file with age keys cannot be used.
     #[error("cannot read the age key file {}: {cause}; use a file written by `age-keygen`", file.display())]
@@ -63,9 +63,6 @@ pub enum Error {
     /// The API does not have the routes of a NICO server.
     #[error("the API is not a NICO server; choose the server's kubeconfig with --kubeconfig")]
     NotAServer,
-    /// The server does not support the request.
-    #[error("the NICO server is too old for this command; upgrade it")]
-    OlderServer,
     /// The server refused the request.
     #[error("{message}")]
     Refused {

@@ -15,14 +15,12 @@ pub mod access;
 mod audit;
 mod automatic_backups;
 mod backup;
-#[doc(hidden)]
 pub mod copies;
 mod data_directory;
 mod encryption;
 mod error;
 mod kubeconfigs;
 pub mod login;
-#[doc(hidden)]
 pub mod moving;
 pub mod restore;
 mod sessions;
@@ -36,11 +34,3 @@ pub use data_directory::DataDirectory;
 pub use encryption::AgeKeys;
 pub use error::Error;
 pub use start::{BACKUP_PATH, Options, Server};
-
-/// Former name of [`restore`].
-pub mod hold {
-    pub use crate::restore::{paused_leases as held, prepare, resume};
-}
-
-/// Former name of [`DataDirectory`].
-pub type DataFolder = DataDirectory;

@@ -192,13 +192,11 @@ impl Server {
     }
 
     /// From now on, keeps copies of the server's backup on other nodes whenever it runs on one.
-    #[doc(hidden)]
     pub fn copy_backups_to_nodes(&mut self, access: nico_ssh::Access) {
         self.tasks.spawn(copies::keep(self.data.clone(), access));
     }
 
     /// Waits until the server has been handed over, and returns the URL of its successor.
-    #[doc(hidden)]
     pub async fn moved(&self) -> String {
         let mut stage = self.access.monitor.stage.subscribe();
         loop {
@@ -210,7 +208,6 @@ impl Server {
     }
 
     /// Shuts down for good, because the server runs at `url` now.
-    #[doc(hidden)]
     pub async fn retire(self, url: &str) -> Result<(), Error> {
         let directory = self.access.directory.clone();
         self.shutdown().await;

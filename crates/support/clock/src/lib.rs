@@ -5,8 +5,6 @@
 //!
 //! Each Tokio runtime has its own clock, so the tests of one process do not affect each other.
 
-#![doc(hidden)]
-
 use std::collections::HashMap;
 use std::sync::{LazyLock, Mutex, PoisonError};
 use std::time::{Duration, Instant};

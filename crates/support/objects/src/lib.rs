@@ -49,7 +49,6 @@ pub mod quantity;
 pub mod quotas;
 pub mod rbac;
 pub mod references;
-#[doc(hidden)]
 pub mod removals;
 pub mod resource_claims;
 pub mod runtime_classes;

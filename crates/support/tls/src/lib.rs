@@ -3,7 +3,6 @@
 use rustls::crypto::CryptoProvider;
 
 /// The algorithms of ring, which NICO also uses for SSH and certificates. They include no post-quantum key exchange.
-#[doc(hidden)]
 #[expect(
     deprecated,
     reason = "the successor, AWS-LC, would be a second C library to compile"

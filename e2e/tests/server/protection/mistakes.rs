@@ -84,7 +84,7 @@ async fn make_and_undo(home: &Home, mistake: Mistake, phrases: &[&str]) -> Resul
     match mistake {
         Mistake::Refused(command) => return home.says(&command, phrases).await,
         Mistake::DeletedCollection => {
-            home.run("nico sync suspend; kubectl delete --raw /apis/nico.homystack.com/v1alpha1/namespaces/lab/kubernetesclusters")?;
+            home.run("nico sync pause; kubectl delete --raw /apis/nico.homystack.com/v1alpha1/namespaces/lab/kubernetesclusters")?;
             home.says("kubectl get kcluster,nixconf", &["No resources"])
                 .await?;
             return home.run("nico sync resume").map(drop);
@@ -168,7 +168,7 @@ async fn a_pause_stops_a_deletion_and_a_control_plane_shrinks_after_its_backup()
     let (home, _server) = Home::create("default", &[("spare", 22)]).await?;
     // The maintenance makes sure that the pause arrives between the approval of the worker's reset and its start.
     home.run(
-        r#"nico sync suspend; nico machines maintenance w
+        r#"nico sync pause; nico machines maintenance w
         kubectl patch kcluster home --type merge -p '{"spec": {"deletionProtection": false}}'
         kubectl delete kcluster home --wait=false"#,
     )?;

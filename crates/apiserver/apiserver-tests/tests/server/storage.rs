@@ -285,7 +285,7 @@ async fn a_directory_keeps_what_was_answered_even_if_the_process_is_killed() {
 #[tokio::test]
 async fn a_kill_loses_only_heartbeats_and_no_revision_goes_back() {
     let open = |path: &std::path::Path| {
-        Durable::open_with_heartbeats(path, 8, None, Some(|key, _, _| key == "lease")).unwrap()
+        Durable::open_with(path, 8, None, Some(|key, _, _| key == "lease")).unwrap()
     };
     let directory = tempfile::tempdir().unwrap();
     let storage = open(directory.path());

@@ -111,7 +111,7 @@ fn an_app_that_would_bring_an_error_changes_nothing() {
         0,
         "==> kubernetes/apps/shop/web/ks.yaml <==",
     );
-    let baseline = "check --write-baseline ../baseline.yaml --reason old";
+    let baseline = "gitops check --write-baseline ../baseline.yaml --reason old";
     home.run(env!("CARGO_BIN_EXE_nico"), baseline, "", 0);
     let output = home.new_app(&format!("{line} --dry-run --baseline ../baseline.yaml"));
     lacks(&output, &["pre-existing error"]);

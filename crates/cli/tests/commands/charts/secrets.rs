@@ -123,7 +123,7 @@ async fn a_check_pulls_with_the_secret_of_a_source_only_on_request() {
         site.write("git/age.key", site.encrypt(&site.secret(&data)).secret());
         let earlier = registry.requests().len();
 
-        let (_, text) = site.program(NICO, "check git --pull");
+        let (_, text) = site.program(NICO, "gitops check git --pull");
         assert!(
             text.contains(NOT_ALLOWED) && text.contains("not rendered"),
             "{text}"
@@ -132,13 +132,13 @@ async fn a_check_pulls_with_the_secret_of_a_source_only_on_request() {
         let is_basic = |value: String| value.starts_with("Basic");
         assert!(!requests.any(|request| request.authorization.is_some_and(is_basic)));
 
-        let (_, text) = site.program(NICO, "check git --pull --use-secrets");
+        let (_, text) = site.program(NICO, "gitops check git --pull --use-secrets");
         let unwanted = ["cannot pull", "not rendered", "hunter2"];
         assert!(!unwanted.iter().any(|it| text.contains(it)), "{text}");
 
         // The cache has the chart under its exact version.
         site.edit_app("1.x", "1.0.0");
-        let (_, text) = site.program(NICO, "check git --helm");
+        let (_, text) = site.program(NICO, "gitops check git --helm");
         assert!(!text.contains("not rendered"), "{text}");
     }
 }
@@ -205,7 +205,7 @@ async fn the_certificates_of_a_source_open_a_real_registry_with_mutual_tls() {
     site.secret(&json!({"ca.crt": ca, "tls.crt": certificate, "tls.key": key}));
     site.expect("", 3, NOT_ALLOWED);
     site.expect("--use-secrets", 0, "1.0.0");
-    let (_, text) = site.program(NICO, "check git --pull --use-secrets");
+    let (_, text) = site.program(NICO, "gitops check git --pull --use-secrets");
     assert!(
         text.contains("SEC002") && !text.contains("not rendered"),
         "{text}"

@@ -14,7 +14,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use russh::keys::PrivateKey;
 
@@ -329,14 +329,6 @@ impl Host {
     pub fn resume_ssh(&self) -> Result<(), HostError> {
         state::kill("CONT", &self.ssh_servers()?);
         Ok(())
-    }
-
-    /// Makes every command over SSH take this much longer; zero for the usual speed.
-    ///
-    /// # Errors
-    /// When the files of the host cannot be written.
-    pub fn set_delay(&self, delay: Duration) -> Result<(), HostError> {
-        Ok(files::write_login_shell(&self.disk(), delay)?)
     }
 
     /// Plugs the network cable in or out. Without it the address is not reachable.

@@ -169,7 +169,6 @@ impl Stack {
     }
 
     /// Lets the operator start from another binary than the hosts and the API server.
-    #[doc(hidden)]
     pub fn set_operator_binary(&mut self, binary: PathBuf) {
         self.operator_binary = Some(binary);
     }

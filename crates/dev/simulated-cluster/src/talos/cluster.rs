@@ -63,11 +63,6 @@ impl Cluster {
         self.directory.join(repository::KUBECONFIG)
     }
 
-    /// The key for the recipient in the repository's `.sops.yaml`.
-    pub fn age_key_path(&self) -> PathBuf {
-        self.directory.join(repository::AGE_KEY)
-    }
-
     /// The text of a talosconfig with a role such as `os:reader`.
     pub fn talosconfig(&self, role: &str) -> String {
         let made = self.running.talosconfig(role);
@@ -319,19 +314,6 @@ impl Cluster {
         self.power_off(node).await;
         self.change(node, World::replace_disk);
         self.until("the node answers", |it| it.node(node).up).await;
-    }
-
-    /// Tells the image factory of a schematic.
-    pub fn add_schematic(&self, id: &str, extensions: &[&str]) {
-        let extensions = extensions.iter().map(|&name| name.to_owned()).collect();
-        let shared = &self.running.shared;
-        shared.look(|state| {
-            state
-                .world
-                .registry
-                .schematics
-                .insert(id.to_owned(), extensions)
-        });
     }
 
     /// Makes a control plane the leader of etcd. It must be a voter that runs.

@@ -79,20 +79,6 @@ pub async fn ready(
     }
 }
 
-/// What [`ready`] would wait for, a line for each object. Only reads.
-///
-/// # Errors
-/// If the objects of Flux cannot be read.
-pub async fn pending_ready(
-    installation: &Installation,
-    target: &Target,
-) -> Result<Vec<String>, Error> {
-    let obstacles = look(installation, target).await?.into_iter();
-    Ok(obstacles
-        .map(|it| installation.hide(&format!("wait for {it}")))
-        .collect())
-}
-
 /// The kinds are not listed at one moment: a Kustomization may be seen ready, and its HelmReleases not at all. So a
 /// second look must confirm that there is no obstacle.
 async fn look(installation: &Installation, target: &Target) -> Result<Vec<Obstacle>, Error> {

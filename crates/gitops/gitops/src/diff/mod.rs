@@ -23,7 +23,7 @@ pub use snapshot::Snapshot;
 
 /// The output of `nico gitops diff --output json`.
 #[derive(Debug, Serialize, JsonSchema)]
-#[schemars(title = "Output of nico diff")]
+#[schemars(title = "Output of nico gitops diff")]
 pub struct Diff {
     /// The objects that differ, by scope, kind, namespace and name.
     pub changes: Vec<Change>,

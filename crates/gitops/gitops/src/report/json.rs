@@ -11,7 +11,7 @@ use super::{Cause, Report};
 
 /// The report of `nico gitops check --format json`.
 #[derive(Debug, Serialize, JsonSchema)]
-#[schemars(title = "Report of nico check")]
+#[schemars(title = "Report of nico gitops check")]
 pub struct Output<'a> {
     /// Numbers of checked files and of findings.
     summary: Summary<'a>,

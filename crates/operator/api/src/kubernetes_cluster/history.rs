@@ -41,7 +41,6 @@ pub struct HistoryEntry {
 }
 
 /// A change that cannot be rolled back.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Irreversible {
     /// The reason.
@@ -52,7 +51,6 @@ pub struct Irreversible {
 }
 
 /// The reasons why a change cannot be rolled back.
-#[doc(hidden)]
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]

@@ -33,12 +33,10 @@ pub use drain::{Drain, DrainTimeoutPolicy, HarmlessChanges, PodSelection};
 pub use gates::{Gate, GateJob, GateObjects};
 pub use groups::WorkerGroup;
 pub use history::{HistoryEntry, HistoryFailure, HistoryResult, Rollback, SourceStatus};
-#[doc(hidden)]
 pub use history::{Irreversible, IrreversibleCause};
 pub use maintenance::{Day, Maintenance, MaintenanceScope, Override, Window};
 pub use notifications::{Provider, ProviderType};
 pub use pod_tests::{PodTest, PodTests};
-#[doc(hidden)]
 pub use promotion::{Promotion, PromotionState, PromotionStatus};
 pub use protection::PendingRemoval;
 pub use restart::{Before, CertificateStatus, RestartFailure, RestartRequest, RestartStatus};
@@ -51,9 +49,7 @@ pub use status::{
     KubernetesClusterStatus, Phase, PlaneStatus, Revision, RolloutStatus, conditions,
 };
 pub use stop::Stop;
-#[doc(hidden)]
 pub use stop::StopPhase;
-#[doc(hidden)]
 pub use support::{Software, Support};
 pub use workloads::{DisturbedWorkload, FailingRequest, PodController};
 

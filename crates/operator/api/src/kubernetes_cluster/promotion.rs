@@ -6,7 +6,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The cluster that has to run each commit first.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Promotion {
@@ -27,7 +26,6 @@ fn default_soak_time() -> Duration {
 }
 
 /// The progress of a cluster that follows another.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct PromotionStatus {
@@ -68,7 +66,6 @@ pub struct PromotionStatus {
 }
 
 /// The state of a promotion.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum PromotionState {
     /// The other cluster has no newer systems.

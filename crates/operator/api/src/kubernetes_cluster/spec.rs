@@ -451,7 +451,6 @@ impl RolloutStrategy {
     }
 
     /// Returns `watchTime`, or its default.
-    #[doc(hidden)]
     pub fn watch_time(&self) -> std::time::Duration {
         self.watch_time
             .map_or(std::time::Duration::from_mins(10), Into::into)

@@ -29,11 +29,9 @@ pub struct Stop {
     /// The time of `nico start`, or at which NICO saw the control plane return.
     pub started_at: Option<Timestamp>,
     /// The time at which the first host was told to power off.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub halting_since: Option<Timestamp>,
     /// The time of `nico stop --cancel`. The operator removes it if that was too late.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub canceled_at: Option<Timestamp>,
 }
@@ -61,7 +59,6 @@ pub enum StopPhase {
 
 impl Stop {
     /// The current phase.
-    #[doc(hidden)]
     pub fn phase(&self) -> StopPhase {
         match (self.stopped_at, self.canceled_at, self.started_at) {
             (Some(_), _, Some(_)) => StopPhase::Starting,

@@ -128,11 +128,6 @@ impl<'a> Facts<'a> {
         self.text("system.serial")
     }
 
-    /// Returns the processor's model name.
-    pub fn cpu_model(self) -> Option<&'a str> {
-        self.text("cpu.model")
-    }
-
     /// Returns the amount of memory in MiB.
     pub fn memory_mb(self) -> Option<u64> {
         self.get("memory.mb")?.as_u64()
@@ -160,19 +155,16 @@ impl<'a> Facts<'a> {
     }
 
     /// Returns whether the host has encrypted disks, and unlocks all of them with Clevis or its TPM.
-    #[doc(hidden)]
     pub fn unlocks_itself(self) -> bool {
         self.text("nixos.diskUnlock") == Some("automatic")
     }
 
     /// Returns whether the boot of the host has to unlock a LUKS volume.
-    #[doc(hidden)]
     pub fn has_encrypted_disks(self) -> bool {
         self.text("nixos.diskUnlock").is_some()
     }
 
     /// Returns whether the host has a TPM 2.0.
-    #[doc(hidden)]
     pub fn has_tpm(self) -> bool {
         self.text("security.tpm") == Some("2.0")
     }

@@ -207,7 +207,6 @@ impl Drain {
     }
 
     /// The start of a Node's drain by the API server's clock, which also dates the Pods.
-    #[doc(hidden)]
     pub fn stored_at(node: &ObjectMeta) -> Option<Timestamp> {
         let drain = Self::in_annotations(node.annotations.as_ref()?)?;
         let key = format!("f:{DRAINING_SINCE}");

@@ -79,7 +79,6 @@ pub struct Watch {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<Timestamp>,
     /// The major and minor version of the data of the node's etcd member before the update.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub etcd_version: Option<(u32, u32)>,
 }

@@ -34,7 +34,6 @@ pub struct NodeChange {
     /// The spec that the machine ran before the rollout, and to which it is rolled back.
     pub previous: Option<Arc<NixosConfigurationSpec>>,
     /// The update that led to `previous`, if its rollout never finished.
-    #[doc(hidden)]
     pub superseded: Option<Arc<SupersededUpdate>>,
     /// The time until which the result of the disruption check holds.
     pub permit: Option<Timestamp>,
@@ -57,7 +56,6 @@ pub struct NodeChange {
 impl Eq for NodeChange {}
 
 /// What is needed to undo a node's update whose rollout was superseded by another one.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SupersededUpdate {
@@ -239,14 +237,12 @@ impl NodeChange {
     }
 
     /// The specs to which a rollback may return the machine.
-    #[doc(hidden)]
     pub fn earlier_specs(&self) -> impl Iterator<Item = &NixosConfigurationSpec> {
         let oldest = self.superseded.as_deref().map(|it| &it.previous);
         self.previous.as_deref().into_iter().chain(oldest)
     }
 
     /// Whether the current rollout has changed the machine's system, and has not only inherited an earlier update.
-    #[doc(hidden)]
     pub fn has_own_update(&self) -> bool {
         self.previous.is_some() && self.health_check.watch.iter().all(|it| !it.inherited)
     }

@@ -11,7 +11,7 @@ const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
 const MAX_IGNORED_FOR_TIME: usize = 75;
 
 /// The limit for the sum of all budgets.
-const MAX_BUDGET_SECONDS: u32 = 12_000;
+const MAX_BUDGET_SECONDS: u32 = 6750;
 
 /// The directories under `docs` in which every page needs a test.
 const GUIDES: [&str; 5] = ["getting-started", "gitops", "guide", "mesh", "talos"];

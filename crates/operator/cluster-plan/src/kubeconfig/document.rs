@@ -45,7 +45,6 @@ impl Kubeconfig {
     }
 
     /// Replaces the contents, for tests.
-    #[doc(hidden)]
     pub fn with(self, contents: Contents) -> Self {
         Self { contents, ..self }
     }
@@ -67,7 +66,6 @@ impl Contents {
     }
 
     /// Replaces the validity period, for tests.
-    #[doc(hidden)]
     pub fn with_validity(self, validity: Option<Validity>) -> Self {
         Self { validity, ..self }
     }

@@ -13,7 +13,6 @@ pub const POD_START: &str = "pod-start";
 pub const POD_ADMISSION: &str = "pod-admission";
 
 /// The cause, if the test Pod is refused because a webhook does not answer.
-#[doc(hidden)]
 pub fn unanswered_webhook(components: &[Component]) -> Option<&str> {
     let cause = |name: &str| match &components.iter().find(|it| it.name == name)?.state {
         State::Down(cause) => Some(cause.as_str()),

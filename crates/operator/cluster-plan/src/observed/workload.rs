@@ -124,13 +124,10 @@ pub struct View {
     /// The API's message for each Pod whose last eviction was refused, by the Pod's uid.
     pub refused_evictions: BTreeMap<String, String>,
     /// More about the Pods of the Nodes that are being drained, and about the workloads that drains have disturbed.
-    #[doc(hidden)]
     pub pods: super::pods::Pods,
     /// The same for all Nodes, or the error of that request. Only `nico plan` reads them.
-    #[doc(hidden)]
     pub all_pods: Option<Box<Result<super::pods::Pods, String>>>,
     /// The uses of APIs that the [next version](crate::plan::queries::version_to_check) removes, each as a clause.
-    #[doc(hidden)]
     pub removed_apis: Vec<String>,
     /// The Pods that replace evicted ones, and have not started yet.
     pub starting: Vec<StartingPod>,
@@ -139,7 +136,6 @@ pub struct View {
     /// The names of the Nodes that have [stopped renewing their Leases](crate::leases).
     pub silent: BTreeSet<String>,
     /// The time at which each Node has last renewed its Lease. Only read during a rollout or a remediation.
-    #[doc(hidden)]
     pub renewals: BTreeMap<String, Timestamp>,
     /// The result of each gate by name. Empty unless a change is waiting for the gates.
     pub gates: BTreeMap<String, GateResult>,

@@ -47,7 +47,6 @@ pub use kubeconfig::{
 pub use lost_kubeconfig::without_kubeconfig;
 pub use pod_tests::nodes_to_test;
 pub use substitute::substitute_api_server;
-#[doc(hidden)]
 pub use upgrade::version_to_check;
 
 /// Whether an update, join, removal, restart or disruptive operation is pending or in progress. If so, the controller
@@ -87,7 +86,6 @@ pub fn is_rollout_in_progress(observed: &Observed, now: Timestamp) -> bool {
 }
 
 /// The hosts with encrypted disks, while a change may reboot one of them.
-#[doc(hidden)]
 pub fn unlocks_to_test(observed: &Observed, now: Timestamp) -> Vec<MachineName> {
     let is_tested = |name: &&MachineName| {
         let machine = &observed.machines[*name];

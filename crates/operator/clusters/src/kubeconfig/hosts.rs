@@ -26,7 +26,6 @@ pub trait Hosts: Send + Sync {
     async fn run(&self, machine: &Machine, script: Script<'_>) -> Result<Output, HostError>;
 
     /// Like [`Hosts::run`], for a script that may take a minute.
-    #[doc(hidden)]
     async fn run_slow(&self, machine: &Machine, script: Script<'_>) -> Result<Output, HostError> {
         self.run(machine, script).await
     }

@@ -63,7 +63,7 @@ async fn notifying_cluster(mut lab: Lab) -> (Lab, Operator, Arc<Mutex<Webhook>>)
     });
     let operator = lab.form(spec).await;
     let context = context(lab.client.clone(), CancellationToken::new());
-    tokio::spawn(nico_notifications::run(context, false));
+    tokio::spawn(nico_notifications::run(context, false, None));
     (lab, operator, webhook)
 }
 

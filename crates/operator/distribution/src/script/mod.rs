@@ -112,7 +112,6 @@ pub fn holds_quorum() -> String {
 }
 
 /// Prints the version of the data of the host's etcd member, such as `3.6`, unless no rollback could replace that etcd.
-#[doc(hidden)]
 pub fn etcd_version() -> String {
     assemble(&[ETCD], "print_etcd_version")
 }

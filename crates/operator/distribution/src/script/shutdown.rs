@@ -32,13 +32,11 @@ pub fn schedule(time: Duration) -> String {
 }
 
 /// Ends the Pods that use a network file system, and unmounts it, within this time.
-#[doc(hidden)]
 pub fn release_shares(time: Duration) -> String {
     step(time, "release_volumes shares")
 }
 
 /// Does the same for network block devices.
-#[doc(hidden)]
 pub fn release_disks(time: Duration) -> String {
     step(time, "release_volumes disks")
 }
@@ -54,7 +52,6 @@ pub fn halt(time: Duration) -> String {
 }
 
 /// Drops the timer, and starts Kubernetes again if it was stopped. It also works where an earlier release has started the timer.
-#[doc(hidden)]
 pub fn cancel() -> String {
     assemble(
         &[include_str!("cancel_shutdown.sh")],

@@ -19,7 +19,6 @@ use base64::prelude::BASE64_STANDARD;
 use nico_api::settings::{Risk, SettingChange};
 
 use configuration::Configuration;
-#[doc(hidden)]
 pub use startup::{Restart, restart};
 use table::{Class, Setting, Source, TABLE};
 
@@ -86,7 +85,6 @@ pub fn changes_in(output: &str) -> Vec<SettingChange> {
 }
 
 /// Returns the files of the running and of the staged system in that output.
-#[doc(hidden)]
 pub fn files_in(output: &str) -> [Files; 2] {
     ["running-file: ", "staged-file: "].map(|key| {
         let file = |line: &str| {

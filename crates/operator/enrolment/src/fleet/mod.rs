@@ -104,7 +104,6 @@ impl Fleet {
     }
 
     /// Returns the recovery passphrase of a machine's disk, even if the Machine has been deleted.
-    #[doc(hidden)]
     pub async fn disk_key(&self, machine: &str) -> Result<String, Error> {
         let name = nico_boot::encryption::secret_name(machine);
         let secret = Api::<Secret>::namespaced(self.client.clone(), &self.namespace)
@@ -233,7 +232,6 @@ impl Fleet {
     }
 
     /// Runs a script as root on a host and returns its standard output.
-    #[doc(hidden)]
     pub async fn run(&self, machine: &Machine, script: &str) -> Result<String, Error> {
         let session = self.access.connect(machine, &Deadlines::default()).await?;
         let output = session

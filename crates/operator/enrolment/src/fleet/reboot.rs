@@ -10,12 +10,11 @@ use futures::FutureExt;
 use kube::api::{DeleteParams, ListParams, Preconditions};
 use kube::{Api, ResourceExt};
 use nico_api::kubernetes_cluster::Change;
-use nico_api::kubernetes_cluster::conditions::{READY, ROLLING_OUT};
 use nico_api::machine_operation::{OperationPhase, OperationType};
 use nico_api::reason::BlockerReason;
 use nico_api::references::LocalReference;
 use nico_api::{
-    KubernetesCluster, Machine, MachineOperation, MachineOperationSpec, condition, labels,
+    KubernetesCluster, Machine, MachineOperation, MachineOperationSpec, labels,
 };
 use nico_boot::encryption;
 use nico_cluster_plan::naming;
@@ -84,20 +83,11 @@ impl Fleet {
     ) -> Result<(), Error> {
         let name = machine.name_any();
         let operations = self.operations();
-        let operation = match operations
-            .create(&edits::post_params(), &request(&name))
-            .await
-        {
-            // Older NICO installations have no MachineOperation CRD. In that case, check the cluster's
-            // conditions instead, and reboot the host directly over SSH.
-            Err(kube::Error::Api(status)) if status.code == 404 => {
-                if let Some(reason) = blocking_condition(cluster) {
-                    return Err(refusal(&name, &reason));
-                }
-                return self.run(machine, REBOOT).await.map(drop);
-            }
-            created => created?.name_any(),
-        };
+        let request = request(&name);
+        let operation = operations
+            .create(&edits::post_params(), &request)
+            .await?
+            .name_any();
         let cluster = cluster.name_any();
         let started = self.await_start(&operation, machine, &cluster).await;
         if matches!(started, Err(Error::Api(_))) {
@@ -209,15 +199,6 @@ fn reason_to_withdraw(
 pub(super) fn message(operation: &MachineOperation) -> Option<String> {
     let message = operation.status.as_ref()?.message.as_deref();
     message.map(printable)
-}
-
-fn blocking_condition(cluster: &KubernetesCluster) -> Option<String> {
-    let conditions = &cluster.status.as_ref()?.conditions;
-    let name = cluster.name_any();
-    if condition::is_true(conditions, ROLLING_OUT) {
-        return Some(format!("cluster {name} has a rollout in progress"));
-    }
-    (!condition::is_true(conditions, READY)).then(|| format!("cluster {name} is not Ready"))
 }
 
 fn refusal(machine: &str, reason: &str) -> Error {

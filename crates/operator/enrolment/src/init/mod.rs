@@ -29,7 +29,6 @@ use crate::error::Error;
 use crate::fleet::Fleet;
 pub use credentials::{DeployKey, Login};
 pub use distribution::Distribution;
-#[doc(hidden)]
 pub use encryption::Encryption;
 pub use endpoint::{Ask, EndpointChoice};
 pub(crate) use files::lacks_virtual_ip;
@@ -60,7 +59,6 @@ pub struct Options {
     /// The distribution of a new flake, by default k3s. An existing flake must have this one.
     pub distribution: Option<Distribution>,
     /// The encryption of the disks that NICO installs. A flake that has one keeps it.
-    #[doc(hidden)]
     pub encryption: Option<Encryption>,
     /// The endpoint for a cluster that has none.
     pub endpoint: Option<EndpointChoice>,

@@ -23,7 +23,6 @@ use nico_runtime::category::{Categorized, Category};
 use nico_runtime::causes::chain;
 use nico_runtime::clock;
 use nico_runtime::context::Context;
-use nico_runtime::events::{Event, EventKind};
 use nico_runtime::paging::small_pages;
 use nico_runtime::shutdown::before_sync;
 use nico_runtime::unreadable::Unreadable;
@@ -304,8 +303,7 @@ fn error_policy(
     Action::requeue(backoff.delay(1, rand::random()))
 }
 
-/// Reports an object that does not match the schema. The object is not reconciled. All controllers
-/// report this as `InvalidSpec`; this one also publishes the older `Unreadable` Event for compatibility.
+/// Reports an object that does not match the schema. The object is not reconciled.
 async fn report_unreadable(
     reconciler: &Reconciler,
     object: &Guarded,
@@ -315,16 +313,9 @@ async fn report_unreadable(
         .unreadable
         .report(&reconciler.context, object, error)
         .await;
-    if let Some(note) = reported.map_err(ReconcileError::Report)? {
+    if reported.map_err(ReconcileError::Report)?.is_some() {
         let namespace = object.namespace().unwrap_or_default();
         reconciler.reconciles.invalid(KIND, &namespace);
-        let event = Event {
-            kind: EventKind::Warning,
-            reason: "Unreadable",
-            action: "Reconcile",
-            note,
-        };
-        reconciler.context.events.publish(object, event).await;
     }
     Ok(())
 }

@@ -82,7 +82,6 @@ pub struct Host<'a> {
     /// The output of `uname -m`.
     pub architecture: Option<&'a str>,
     /// The recovery passphrase, if the disk layout reads it.
-    #[doc(hidden)]
     pub disk_key: Option<&'a Memory>,
 }
 

@@ -158,7 +158,6 @@ pub struct Activation<'a> {
     /// `None` keeps the current files.
     pub files: Option<&'a str>,
     /// A service that restarts with the switch and with its rollback, because a file that it reads has changed.
-    #[doc(hidden)]
     pub restarts: Option<&'a str>,
 }
 

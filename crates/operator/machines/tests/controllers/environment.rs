@@ -104,7 +104,12 @@ impl Environment {
         };
         self.registry = Registry::default();
         let metrics = Metrics::register(&mut self.registry);
-        let running = tokio::spawn(nico_machines::run(context, self.settings.clone(), metrics));
+        let running = tokio::spawn(nico_machines::run(
+            context,
+            self.settings.clone(),
+            metrics,
+            Default::default(),
+        ));
         self.operator = Some((running, shutdown.drop_guard()));
     }
 

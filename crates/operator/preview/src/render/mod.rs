@@ -73,7 +73,6 @@ fn revision(cluster: &ClusterPreview, quote: impl Fn(&str) -> String) -> String 
 }
 
 /// The result in one line: the changes, or else the reason why the revision cannot be rolled out.
-#[doc(hidden)]
 pub fn verdict(cluster: &ClusterPreview) -> Result<String, String> {
     let error = cluster.machines.iter().find_map(|it| {
         let cause = it

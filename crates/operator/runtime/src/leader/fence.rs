@@ -37,7 +37,6 @@ impl Fence {
     }
 
     /// Returns a fence for a leadership that covers only these namespaces.
-    #[doc(hidden)]
     #[must_use]
     pub fn covering(self, namespaces: Namespaces) -> Self {
         Self(self.0, namespaces)

@@ -108,8 +108,6 @@ impl AccessClient {
         let status: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
         Err(match (head.status.as_u16(), status["message"].as_str()) {
             (404, _) => Error::NotAServer,
-            // An earlier release answers these paths with its web UI.
-            (401 | 405, None) => Error::OlderServer,
             (code, message) => Error::Refused {
                 code,
                 message: message.map_or_else(|| head.status.to_string(), str::to_owned),
@@ -118,7 +116,7 @@ impl AccessClient {
     }
 }
 
-/// Whether the server is older than the access API, or the client has a token instead of a certificate.
+/// Whether the client has a token instead of a certificate.
 fn needs_secrets(error: &Error) -> bool {
-    matches!(error, Error::OlderServer | Error::Refused { code: 412, .. })
+    matches!(error, Error::Refused { code: 412, .. })
 }

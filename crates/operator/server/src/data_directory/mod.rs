@@ -223,7 +223,7 @@ impl DataDirectory {
         discard(&staged)?;
         let (key, key_file) = self.keys.current().map(DataKey::generate).unzip();
         let cipher = key.map(|key| Arc::new(key) as Arc<dyn Cipher>);
-        Durable::import_with_cipher(&staged, revision, entries, cipher.clone())?;
+        Durable::import(&staged, revision, entries, cipher.clone())?;
         for (file, text) in certificates {
             let content = match &cipher {
                 Some(cipher) => cipher.encrypt(file_name(file), text.as_bytes()),
@@ -344,16 +344,17 @@ impl DataDirectory {
     /// Opens the database with exactly its stored revisions.
     fn database(&self) -> Result<Durable, Error> {
         let directory = self.locate(DATABASE).with_file_name("");
-        Ok(Durable::open_with_cipher(
+        Ok(Durable::open_with(
             &directory,
             HISTORY,
             self.cipher()?,
+            None,
         )?)
     }
 
     pub(crate) fn database_for_serving(&self) -> Result<Durable, Error> {
         let directory = self.locate(DATABASE).with_file_name("");
-        Ok(Durable::open_with_heartbeats(
+        Ok(Durable::open_with(
             &directory,
             HISTORY,
             self.cipher()?,

@@ -12,7 +12,6 @@ use crate::moving::{ARRIVAL_FILE, prepare_arrival};
 
 impl DataDirectory {
     /// Stores the data of a server that is leaving another host. It takes effect with [`Self::receive`].
-    #[doc(hidden)]
     pub fn expect(&self, backup: Option<&[u8]>) -> Result<(), Error> {
         let file = self.path.join(ARRIVAL_FILE);
         let Some(backup) = backup else {
@@ -24,7 +23,6 @@ impl DataDirectory {
 
     /// Replaces the objects with those that a move has brought, if there are any. The operator starts paused, unless the old
     /// server `has_left`.
-    #[doc(hidden)]
     pub fn receive(&self, has_left: bool) -> Result<(), Error> {
         let file = self.path.join(ARRIVAL_FILE);
         let Some(content) = read(&file)? else {

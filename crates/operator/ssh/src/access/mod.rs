@@ -74,14 +74,12 @@ impl Access {
 
     /// Returns an `Access` for a user who may not read the operator's pinned host keys. It trusts the keys that the
     /// operator has recorded in a Machine's status, and pins nothing.
-    #[doc(hidden)]
     #[must_use]
     pub fn without_pins(self) -> Self {
         Self { pins: None, ..self }
     }
 
     /// Whether [`Access::pin`] stores a key.
-    #[doc(hidden)]
     pub fn has_pins(&self) -> bool {
         self.pins.is_some()
     }

@@ -31,7 +31,6 @@ pub struct Proposal {
 
 impl Proposal {
     /// The gravest change since the target that cannot be rolled back, and of several the earliest.
-    #[doc(hidden)]
     pub fn irreversible<'a>(&self, cluster: &'a KubernetesCluster) -> Option<&'a Irreversible> {
         let history = cluster.status.iter().flat_map(|it| &it.history);
         // A rollback that has succeeded has already undone what came before it.
@@ -46,7 +45,6 @@ impl Proposal {
     }
 
     /// The reason why the rollback needs `--allow-downgrade`. A critical setting waits for its approval instead.
-    #[doc(hidden)]
     pub fn danger(&self, cluster: &KubernetesCluster) -> Option<String> {
         let commit = short(self.target.name());
         let change = self.irreversible(cluster);

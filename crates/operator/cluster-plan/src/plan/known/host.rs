@@ -24,7 +24,6 @@ pub struct Host {
     /// the host of another Machine, and no restore keeps it out.
     pub is_available: bool,
     /// Whether NICO itself runs on the host.
-    #[doc(hidden)]
     pub runs_nico: bool,
     pub(crate) power: Power,
     /// The reason why the host would wait for a passphrase after a reboot, although it should not.

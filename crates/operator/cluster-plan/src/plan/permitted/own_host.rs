@@ -9,7 +9,6 @@ use crate::plan::known::readiness::MachineState;
 
 impl MachineState {
     /// Whether NICO runs on this worker, and neither the user nor a downgrade requires it to precede the control plane.
-    #[doc(hidden)]
     pub fn follows_control_plane(&self, strategy: &RolloutStrategy) -> bool {
         self.host.runs_nico
             && !self.is_control_plane()

@@ -9,7 +9,6 @@ use crate::plan::permitted::removed_apis;
 use crate::plan::steps::assessment::assess;
 
 /// The minor version of the upgrade that is staged. A preview has staged none, so it asks about the next one.
-#[doc(hidden)]
 pub fn version_to_check(observed: &Observed, is_preview: bool, now: Timestamp) -> Option<u32> {
     let strategy = &observed.cluster.spec.rollout();
     let is_staged = is_preview || observed.configurations.values().any(|it| it.spec.hold);

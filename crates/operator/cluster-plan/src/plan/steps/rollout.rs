@@ -76,7 +76,6 @@ pub use crate::plan::permitted::harmless::{Harm, harm};
 pub use crate::plan::permitted::input::RolloutInput;
 pub use crate::plan::permitted::order::Order;
 pub use crate::plan::permitted::stage::Stage;
-pub use nodes::TAINT_DRAIN;
 pub use state::State;
 
 use crate::plan::permitted::cluster::ClusterState;
@@ -155,7 +154,6 @@ pub enum Move {
     /// Stores the progress of the health check.
     RecordHealth(HealthCheck),
     /// Starts the timeout and the health check of the update anew.
-    #[doc(hidden)]
     RestartCheck,
     /// Completes the update, and removes its annotations. A node that was compared keeps its previous spec.
     Complete,

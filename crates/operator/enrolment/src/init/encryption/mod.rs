@@ -26,7 +26,6 @@ use crate::fleet::Fleet;
 pub(super) const MODULE: &str = "modules/encryption.nix";
 
 /// The way in which machines unlock their disks.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Encryption {
     /// The URLs of the Tang servers. Without one, each machine uses its TPM.

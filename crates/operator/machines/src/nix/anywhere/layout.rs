@@ -22,21 +22,16 @@ pub struct Layout {
     /// The value of `nix.settings.trusted-public-keys`.
     pub trusted_public_keys: Vec<String>,
     /// The files from which disko reads keys, except those that the layout brings along. `prompt` stands for a person.
-    #[doc(hidden)]
     pub keys: Vec<String>,
     /// Whether disko reads the recovery passphrase that NICO supplies.
-    #[doc(hidden)]
     pub uses_disk_key: bool,
     /// Set if `modules/encryption.nix` binds the disk. Without a server, it is bound to the TPM.
-    #[doc(hidden)]
     pub tang: Option<Vec<Tang>>,
     /// The sizes of the partitions on each disk.
-    #[doc(hidden)]
     pub sizes: Vec<Sizes>,
 }
 
 /// The sizes of the partitions on a disk, as disko has them.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 pub struct Sizes {
     pub(crate) device: String,

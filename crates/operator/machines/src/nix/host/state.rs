@@ -74,7 +74,6 @@ pub struct Record {
     /// Whether the failed system was kept because the host is an etcd member.
     pub is_kept_for_etcd: bool,
     /// Whether the failed system was kept because it has raised the version of etcd's data.
-    #[doc(hidden)]
     pub has_upgraded_etcd: bool,
     /// The error of the boot loader, if the rollback could not restore the boot default.
     pub boot_default_error: Option<String>,

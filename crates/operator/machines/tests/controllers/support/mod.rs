@@ -142,7 +142,7 @@ impl Cluster {
         let mut registry = Registry::default();
         let metrics = Metrics::register(&mut registry);
         let task = tokio::spawn(async move {
-            nico_machines::run(context, settings, metrics)
+            nico_machines::run(context, settings, metrics, Default::default())
                 .await
                 .unwrap();
         });

@@ -16,9 +16,6 @@ use crate::plan::permitted::blocker::after;
 use crate::plan::permitted::input::RolloutInput;
 use crate::role::Role;
 
-/// The stored form of [`DrainKind::Taint`].
-pub const TAINT_DRAIN: &str = DrainKind::Taint.as_str();
-
 /// The ID of the taint with which kubeadm keeps ordinary Pods off the control plane.
 const CONTROL_PLANE_TAINT: &str = "node-role.kubernetes.io/control-plane:NoSchedule";
 
