@@ -35,7 +35,7 @@ const LATEST_CUT: Duration = Duration::from_secs(20);
 const KUBECTL: &str = "kubectl --kubeconfig /etc/rancher/k3s/k3s.yaml --request-timeout 5s";
 
 /// Makes a system the running one that somebody installed without NICO.
-pub const BY_HAND: &str = "\
+pub(super) const BY_HAND: &str = "\
 system=/nix/store/00000000000000000000000000000000-nixos-system-by-hand
 mkdir -p $system/bin
 printf '#!/bin/sh\n' >$system/bin/switch-to-configuration

@@ -5,8 +5,8 @@ use nico_e2e::{Lab, asked_for, rights_of, skipped};
 use nico_sandbox::FIVE_HOSTS;
 use tempfile::TempDir;
 
-pub const RBAC: &str = include_str!("../../../deploy/rbac.yaml");
-pub const NAMESPACE: &str = "nico-system";
+pub(super) const RBAC: &str = include_str!("../../../deploy/rbac.yaml");
+pub(super) const NAMESPACE: &str = "nico-system";
 const OPERATOR: &str = "nico-operator";
 
 /// An operation that the operator can only report on.

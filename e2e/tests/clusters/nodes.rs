@@ -35,7 +35,7 @@ async fn expect(cluster: &Cluster<'_>, present: &[&str], absent: &[&str]) -> Res
     Ok(())
 }
 
-pub async fn declare(cluster: &mut Cluster<'_>, effect: &str) -> Result<()> {
+pub(super) async fn declare(cluster: &mut Cluster<'_>, effect: &str) -> Result<()> {
     // The simulated kubelet registers without taints.
     let is_real = cluster.kind == Kind::SmallKubeadm;
     cluster

@@ -8,13 +8,13 @@ use nico_e2e::{Lab, Process, eventually, output};
 use nico_sandbox::stack::in_network;
 use tempfile::TempDir;
 
-pub struct Services {
+pub(super) struct Services {
     directory: TempDir,
     network: Command,
 }
 
 impl Services {
-    pub fn new(lab: &Lab) -> Result<Self> {
+    pub(super) fn new(lab: &Lab) -> Result<Self> {
         Ok(Self {
             directory: tempfile::tempdir()?,
             network: in_network(lab.stack.sandbox()),
@@ -22,21 +22,21 @@ impl Services {
     }
 
     /// The working and home directory of all commands.
-    pub fn path(&self) -> &Path {
+    pub(super) fn path(&self) -> &Path {
         self.directory.path()
     }
 
     /// Runs a shell command, and returns its output.
-    pub fn run(&self, line: &str) -> Result<String> {
+    pub(super) fn run(&self, line: &str) -> Result<String> {
         output(&mut self.command(line))
     }
 
-    pub fn start(&self, name: &str, line: &str) -> Result<Process> {
+    pub(super) fn start(&self, name: &str, line: &str) -> Result<Process> {
         Process::start(self.command(line), self.path().join(format!("{name}.log")))
     }
 
     /// Waits until a page has a text.
-    pub async fn read(&self, url: &str, expected: &str) -> Result<String> {
+    pub(super) async fn read(&self, url: &str, expected: &str) -> Result<String> {
         eventually(expected, async || {
             let text = self.run(&format!("curl -sS '{url}'"))?;
             ensure!(text.contains(expected), "{text}");

@@ -52,7 +52,7 @@ async fn push_kernel(cluster: &Cluster<'_>, kernel: &str, reboot: &str) -> Resul
         .await
 }
 
-pub async fn goes_down(cluster: &mut Cluster<'_>, name: &str) -> Result<()> {
+pub(super) async fn goes_down(cluster: &mut Cluster<'_>, name: &str) -> Result<()> {
     eventually("the host reboots", async || {
         Ok((!cluster.host(name)?.is_on()).then_some(()))
     })

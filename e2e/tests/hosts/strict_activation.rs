@@ -6,14 +6,14 @@ use nico_api::{NixosConfigurationStatus, condition};
 use nico_e2e::{OneHost, eventually, skipped};
 use serde_json::json;
 
-pub const WEB: &str = "ExecStart=/bin/sleep infinity";
+pub(super) const WEB: &str = "ExecStart=/bin/sleep infinity";
 /// The same after a change.
-pub const NEWER_WEB: &str = "ExecStart=/bin/sleep 1000000";
+pub(super) const NEWER_WEB: &str = "ExecStart=/bin/sleep 1000000";
 /// Needs a disk.
 const DATA: &str = "Type=oneshot\nRemainAfterExit=yes\nExecStart=/bin/test -e /var/disk";
 
 /// A host that runs `first` with these units.
-pub async fn start(units: &[(&str, &str)]) -> Result<OneHost> {
+pub(super) async fn start(units: &[(&str, &str)]) -> Result<OneHost> {
     let one = OneHost::start(&[]).await?;
     one.on_host("touch /var/disk")?;
     one.units(units)?;
@@ -41,7 +41,7 @@ async fn events(one: &OneHost) -> Result<String> {
     one.lab.kubectl(&["get", "events", "-o", path]).await
 }
 
-pub fn current(one: &OneHost) -> Result<String> {
+pub(super) fn current(one: &OneHost) -> Result<String> {
     one.on_host("readlink /run/current-system")
 }
 

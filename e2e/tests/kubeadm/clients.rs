@@ -17,20 +17,20 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The requests since the start.
 #[derive(Clone, Debug, Default)]
-pub struct Count {
+pub(super) struct Count {
     pub sent: u32,
     pub failed: u32,
     pub last_error: String,
 }
 
 /// A client of the API at the virtual IP. Each request reads the kubeconfig, has its own connection, and is not retried.
-pub struct ApiClient {
+pub(super) struct ApiClient {
     count: Arc<Mutex<Count>>,
     _task: AbortOnDropHandle<()>,
 }
 
 impl ApiClient {
-    pub fn start(lab: &Lab) -> Self {
+    pub(super) fn start(lab: &Lab) -> Self {
         let file = lab.kubectl.directory().join("home.kubeconfig");
         let count = Arc::new(Mutex::new(Count::default()));
         let shared = count.clone();
@@ -63,7 +63,7 @@ impl ApiClient {
         }
     }
 
-    pub fn count(&self) -> Count {
+    pub(super) fn count(&self) -> Count {
         self.count
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
@@ -72,7 +72,7 @@ impl ApiClient {
 }
 
 /// Makes the workload's client of the Service faster.
-pub async fn speed_up_service_client(lab: &Lab) -> Result<()> {
+pub(super) async fn speed_up_service_client(lab: &Lab) -> Result<()> {
     let workload = nico_sandbox::kubeadm::WORKLOAD.replace("while sleep 0.2", "while sleep 0.04");
     std::fs::write(lab.kubectl.directory().join("web.yaml"), workload)?;
     kubectl(lab, &["apply", "-f", "web.yaml"]).await?;
@@ -84,7 +84,7 @@ pub async fn speed_up_service_client(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-pub async fn count_of_service_client(lab: &Lab) -> Result<Count> {
+pub(super) async fn count_of_service_client(lab: &Lab) -> Result<Count> {
     let line = nico_e2e::eventually("the client's log", async || {
         Ok(Some(
             kubectl(lab, &["logs", "daemonset/client", "--tail=1"]).await?,

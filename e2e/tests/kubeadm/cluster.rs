@@ -17,10 +17,10 @@ use tokio::task::block_in_place;
 const DEADLINE: Duration = Duration::from_secs(720);
 
 /// A sixth host, which is in no cluster at first.
-pub const SPARE: &str = "cp-04";
+pub(super) const SPARE: &str = "cp-04";
 
 /// Starts six hosts with their Machines, and the operator.
-pub async fn start(kubeadm: &Kubeadm) -> Result<Lab> {
+pub(super) async fn start(kubeadm: &Kubeadm) -> Result<Lab> {
     let stack = block_in_place(|| {
         let mut sandbox = Sandbox::create(&nico_binary()?)?;
         kubeadm.install(&mut sandbox)?;
@@ -43,7 +43,7 @@ pub async fn start(kubeadm: &Kubeadm) -> Result<Lab> {
 }
 
 /// Forms the cluster, and starts the workload with its client.
-pub async fn form(lab: &Lab) -> Result<()> {
+pub(super) async fn form(lab: &Lab) -> Result<()> {
     lab.apply(&manifests::kubeadm_cluster(lab.stack.sandbox()))
         .await?;
     wait_for(lab, "the cluster is Ready", is_settled).await?;
@@ -66,13 +66,13 @@ pub async fn form(lab: &Lab) -> Result<()> {
 }
 
 /// Pushes settings, has the operator look at once, and returns the commit.
-pub async fn push(lab: &Lab, settings: &Settings, message: &str) -> Result<String> {
+pub(super) async fn push(lab: &Lab, settings: &Settings, message: &str) -> Result<String> {
     let commit = settings.commit(lab.stack.sandbox().repository(), message)?;
     announce(lab, commit).await
 }
 
 /// Has the operator look for a commit at once, and returns that commit.
-pub async fn announce(lab: &Lab, commit: String) -> Result<String> {
+pub(super) async fn announce(lab: &Lab, commit: String) -> Result<String> {
     patch(
         lab,
         &json!({"metadata": {"annotations": {labels::RECONCILE_AT: commit}}}),
@@ -82,7 +82,7 @@ pub async fn announce(lab: &Lab, commit: String) -> Result<String> {
 }
 
 /// Applies a merge patch to the KubernetesCluster.
-pub async fn patch(lab: &Lab, patch: &Value) -> Result<()> {
+pub(super) async fn patch(lab: &Lab, patch: &Value) -> Result<()> {
     let patch = patch.to_string();
     lab.kubectl(&["patch", "kcluster", "home", "--type=merge", "-p", &patch])
         .await?;
@@ -90,13 +90,13 @@ pub async fn patch(lab: &Lab, patch: &Value) -> Result<()> {
 }
 
 /// Pushes settings and waits until every node runs them.
-pub async fn roll_out(lab: &Lab, settings: &Settings, message: &str) -> Result<()> {
+pub(super) async fn roll_out(lab: &Lab, settings: &Settings, message: &str) -> Result<()> {
     let commit = push(lab, settings, message).await?;
     wait_for_success(lab, &commit, message).await
 }
 
 /// Waits until every node runs a commit.
-pub async fn wait_for_success(lab: &Lab, commit: &str, message: &str) -> Result<()> {
+pub(super) async fn wait_for_success(lab: &Lab, commit: &str, message: &str) -> Result<()> {
     let status = wait_for(lab, message, |status| {
         let is_current = status
             .revision
@@ -113,12 +113,12 @@ pub async fn wait_for_success(lab: &Lab, commit: &str, message: &str) -> Result<
     Ok(())
 }
 
-pub fn is_settled(status: &KubernetesClusterStatus) -> bool {
+pub(super) fn is_settled(status: &KubernetesClusterStatus) -> bool {
     condition::is_true(&status.conditions, conditions::READY)
         && !condition::is_true(&status.conditions, conditions::ROLLING_OUT)
 }
 
-pub fn has_failed(status: &KubernetesClusterStatus, commit: &str) -> bool {
+pub(super) fn has_failed(status: &KubernetesClusterStatus, commit: &str) -> bool {
     let rolling_out = condition::find(&status.conditions, conditions::ROLLING_OUT);
     rolling_out.is_some_and(|it| it.reason == "NodeFailed")
         && status
@@ -128,7 +128,7 @@ pub fn has_failed(status: &KubernetesClusterStatus, commit: &str) -> bool {
 }
 
 /// Waits for a status that describes the present spec and satisfies `is_desired`.
-pub async fn wait_for(
+pub(super) async fn wait_for(
     lab: &Lab,
     what: &str,
     is_desired: impl Fn(&KubernetesClusterStatus) -> bool,
@@ -149,13 +149,13 @@ pub async fn wait_for(
 }
 
 /// `kubectl` for the workload cluster.
-pub async fn kubectl(lab: &Lab, arguments: &[&str]) -> Result<String> {
+pub(super) async fn kubectl(lab: &Lab, arguments: &[&str]) -> Result<String> {
     lab.kubectl(&[&["--kubeconfig=home.kubeconfig"], arguments].concat())
         .await
 }
 
 /// The output of a shell command that succeeds on a host.
-pub fn run_on(lab: &Lab, host: &str, command: &str) -> Result<String> {
+pub(super) fn run_on(lab: &Lab, host: &str, command: &str) -> Result<String> {
     let sandbox = lab.stack.sandbox();
     let output = block_in_place(|| sandbox.host(host).map(|host| host.run(command)));
     let output = output.context("no such host")??;
@@ -164,13 +164,13 @@ pub fn run_on(lab: &Lab, host: &str, command: &str) -> Result<String> {
 }
 
 /// Waits until a shell command succeeds on a host.
-pub async fn wait_on(lab: &Lab, host: &str, command: &str) -> Result<String> {
+pub(super) async fn wait_on(lab: &Lab, host: &str, command: &str) -> Result<String> {
     let look = async || run_on(lab, host, command);
     let output = poll(DEADLINE / 3, |_| Duration::from_millis(200), look).await;
     output.map_err(|last| anyhow!("waited {:?}: {last:?}", DEADLINE / 3))
 }
 
-pub async fn ensure_that_no_request_failed(lab: &Lab) -> Result<()> {
+pub(super) async fn ensure_that_no_request_failed(lab: &Lab) -> Result<()> {
     let count = kubectl(lab, &["logs", "daemonset/client", "--tail=1"]).await?;
     say(count.trim());
     ensure!(

@@ -13,7 +13,7 @@ async fn in_kube_system(lab: &Lab, arguments: &[&str]) -> Result<String> {
 }
 
 /// The Secrets of the tokens and certificates. Fails if a token never expires.
-pub async fn list(lab: &Lab) -> Result<Vec<String>> {
+pub(super) async fn list(lab: &Lab) -> Result<Vec<String>> {
     let format = r#"jsonpath={range .items[*]}{.metadata.name}={.data.expiration}{"\n"}{end}"#;
     let secrets = in_kube_system(lab, &["get", "secrets", "-o", format]).await?;
     let mut names = Vec::new();
@@ -30,7 +30,7 @@ pub async fn list(lab: &Lab) -> Result<Vec<String>> {
 
 /// Moves the expiry of every token into the past, and waits until Kubernetes has deleted the tokens and
 /// the certificates, which one of them owns. Otherwise that takes two hours.
-pub async fn expire(lab: &Lab) -> Result<()> {
+pub(super) async fn expire(lab: &Lab) -> Result<()> {
     let before = list(lab).await?;
     ensure!(
         before.iter().any(|name| name == CERTIFICATES),

@@ -12,7 +12,7 @@ use crate::kubeadm::cluster::{self, kubectl, run_on};
 const FAILOVER_LIMIT: Duration = Duration::from_secs(10);
 
 /// The one of these hosts that has the address.
-pub async fn holder<'a>(lab: &Lab, hosts: &[&'a str]) -> Result<&'a str> {
+pub(super) async fn holder<'a>(lab: &Lab, hosts: &[&'a str]) -> Result<&'a str> {
     let address = lab.stack.sandbox().network().virtual_ip();
     eventually("one control plane holds the virtual IP", async || {
         let mut holders = Vec::new();
@@ -29,7 +29,7 @@ pub async fn holder<'a>(lab: &Lab, hosts: &[&'a str]) -> Result<&'a str> {
     .await
 }
 
-pub async fn kubectl_works_soon_after_the_holder_loses_power(
+pub(super) async fn kubectl_works_soon_after_the_holder_loses_power(
     lab: &mut Lab,
     control_planes: &[&str],
 ) -> Result<()> {

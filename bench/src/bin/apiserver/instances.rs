@@ -6,7 +6,7 @@ use nico_bench::table::{Against, Table};
 use super::Sizes;
 use super::serve::Running;
 
-pub async fn measure(sizes: &Sizes, table: &mut Table) -> anyhow::Result<()> {
+pub(crate) async fn measure(sizes: &Sizes, table: &mut Table) -> anyhow::Result<()> {
     let process = Running::start_many(sizes.instances).await?;
     let started = process.began.elapsed();
     for number in 0..sizes.instances {

@@ -32,7 +32,7 @@ struct Write {
     answered: OnceLock<Instant>,
 }
 
-pub async fn measure(sizes: &Sizes, table: &mut Table) -> anyhow::Result<()> {
+pub(crate) async fn measure(sizes: &Sizes, table: &mut Table) -> anyhow::Result<()> {
     let server = Running::start(&sizes.program).await?;
     let endpoint = server.endpoint(0)?;
     let count = usize::try_from(sizes.duration.as_secs() * RATE)?.min(10_usize.pow(DIGITS as u32));

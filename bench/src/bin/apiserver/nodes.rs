@@ -14,7 +14,7 @@ use super::serve::Running;
 
 const NODES: &str = "/api/v1/nodes";
 
-pub async fn measure(sizes: &Sizes, table: &mut Table) -> anyhow::Result<()> {
+pub(crate) async fn measure(sizes: &Sizes, table: &mut Table) -> anyhow::Result<()> {
     let server = Running::start(&sizes.program).await?;
     for_all(&server, sizes, |number| {
         (Method::POST, NODES.to_owned(), node(number, 1))

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 /// The namespace of ConfigMaps.
-pub const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
+pub(crate) const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 /// The size of a ConfigMap, in bytes.
 const CONFIG_MAP_SIZE: usize = 1000;
 /// More filler than a ConfigMap needs.
@@ -14,7 +14,7 @@ const FILLER: &str = match std::str::from_utf8(&[b'x'; CONFIG_MAP_SIZE]) {
 
 /// A ConfigMap of 1 KB; the marker is easy to find in it. Put together as text: whoever writes
 /// shares the cores with the server.
-pub fn config_map(name: &str, marker: &str) -> Bytes {
+pub(crate) fn config_map(name: &str, marker: &str) -> Bytes {
     let text = |filler: &str| {
         format!(
             r#"{{"apiVersion":"v1","kind":"ConfigMap","metadata":{{"name":"{name}","labels":{{"app":"bench"}}}},"data":{{"marker":"{marker}","filler":"{filler}"}}}}"#

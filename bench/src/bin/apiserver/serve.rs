@@ -18,7 +18,7 @@ use tokio::process::{Child, Command};
 const PATIENCE: Duration = Duration::from_secs(60);
 
 #[derive(Args)]
-pub struct Arguments {
+pub(crate) struct Arguments {
     /// Folder for the kubeconfigs: 0, 1, 2 and so on.
     folder: PathBuf,
     /// How many servers.
@@ -27,7 +27,7 @@ pub struct Arguments {
 }
 
 /// Serves until it is killed.
-pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
+pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     tokio::runtime::Runtime::new()?.block_on(serve(arguments))
 }
 
@@ -52,7 +52,7 @@ fn kubeconfig_path(folder: &Path, number: usize) -> PathBuf {
 
 /// What is measured.
 #[derive(Clone, Debug)]
-pub enum Program {
+pub(crate) enum Program {
     /// This program itself.
     BuiltIn,
     /// A built `nico`.
@@ -60,7 +60,7 @@ pub enum Program {
 }
 
 /// A running server process. It is killed when dropped.
-pub struct Running {
+pub(crate) struct Running {
     child: Child,
     folder: TempDir,
     /// From the start of the process to its word that it serves.
@@ -69,7 +69,7 @@ pub struct Running {
 
 impl Running {
     /// Starts a process with one server.
-    pub async fn start(program: &Program) -> anyhow::Result<Self> {
+    pub(crate) async fn start(program: &Program) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir().context("cannot make a folder for the kubeconfig")?;
         let command = match program {
             Program::BuiltIn => serve_command(&folder, 1)?,
@@ -85,7 +85,7 @@ impl Running {
     }
 
     /// Starts a process with several servers.
-    pub async fn start_many(instances: usize) -> anyhow::Result<Self> {
+    pub(crate) async fn start_many(instances: usize) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir().context("cannot make a folder for the kubeconfigs")?;
         Self::spawn(serve_command(&folder, instances)?, folder).await
     }
@@ -126,7 +126,7 @@ impl Running {
     }
 
     /// The server of this number.
-    pub fn endpoint(&self, number: usize) -> anyhow::Result<Endpoint> {
+    pub(crate) fn endpoint(&self, number: usize) -> anyhow::Result<Endpoint> {
         let path = kubeconfig_path(self.folder.path(), number);
         let text = fs::read_to_string(&path)
             .with_context(|| format!("cannot read the kubeconfig {}", path.display()))?;
@@ -134,17 +134,17 @@ impl Running {
     }
 
     /// A connection to the first server.
-    pub async fn connect(&self) -> anyhow::Result<Connection> {
+    pub(crate) async fn connect(&self) -> anyhow::Result<Connection> {
         self.endpoint(0)?.connect().await
     }
 
     /// Resident memory, in MB.
-    pub fn memory(&self) -> anyhow::Result<f64> {
+    pub(crate) fn memory(&self) -> anyhow::Result<f64> {
         Ok(process::resident_memory(self.pid()?)? as f64 / 1e6)
     }
 
     /// Processor time used so far.
-    pub fn processor_time(&self) -> anyhow::Result<Duration> {
+    pub(crate) fn processor_time(&self) -> anyhow::Result<Duration> {
         process::processor_time(self.pid()?)
     }
 

@@ -9,7 +9,7 @@ use nico_bench::table::{Against, Table};
 use super::Sizes;
 use super::serve::Running;
 
-pub async fn measure(sizes: &Sizes, table: &mut Table) -> anyhow::Result<()> {
+pub(crate) async fn measure(sizes: &Sizes, table: &mut Table) -> anyhow::Result<()> {
     let mut ready = Vec::new();
     let mut memory = Vec::new();
     for _ in 0..sizes.starts {

@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout_at};
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Watchers that count events.
-pub struct Watchers {
+pub(crate) struct Watchers {
     tasks: JoinSet<anyhow::Result<()>>,
     /// How many events each watcher has seen.
     seen: Vec<Arc<AtomicUsize>>,
@@ -23,7 +23,7 @@ pub struct Watchers {
 
 impl Watchers {
     /// Opens watches of a collection, from now on.
-    pub async fn open(
+    pub(crate) async fn open(
         endpoint: &Endpoint,
         collection: &str,
         number: usize,
@@ -50,7 +50,7 @@ impl Watchers {
     }
 
     /// Waits until every watcher has seen this many events.
-    pub async fn finish(mut self, events: usize) -> anyhow::Result<()> {
+    pub(crate) async fn finish(mut self, events: usize) -> anyhow::Result<()> {
         let deadline = Instant::now() + PATIENCE;
         loop {
             let seen = self.seen.iter().map(|seen| seen.load(Ordering::Relaxed));
@@ -74,7 +74,10 @@ impl Watchers {
 }
 
 /// The version at which a watch of a collection has to begin to see what comes next.
-pub async fn resource_version(endpoint: &Endpoint, collection: &str) -> anyhow::Result<String> {
+pub(crate) async fn resource_version(
+    endpoint: &Endpoint,
+    collection: &str,
+) -> anyhow::Result<String> {
     let mut client = endpoint.connect().await?;
     let path = format!("{collection}?limit=1");
     let list = client.request(http::Method::GET, &path, "").await?;
@@ -84,7 +87,7 @@ pub async fn resource_version(endpoint: &Endpoint, collection: &str) -> anyhow::
 }
 
 /// The path of a watch from a version on.
-pub fn watch_path(collection: &str, version: &str) -> String {
+pub(crate) fn watch_path(collection: &str, version: &str) -> String {
     format!("{collection}?watch=1&resourceVersion={version}")
 }
 

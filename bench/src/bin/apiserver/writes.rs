@@ -13,7 +13,7 @@ use super::objects::{self, CONFIG_MAPS};
 use super::serve::Running;
 use super::watchers::Watchers;
 
-pub async fn measure(sizes: &Sizes, table: &mut Table) -> anyhow::Result<()> {
+pub(crate) async fn measure(sizes: &Sizes, table: &mut Table) -> anyhow::Result<()> {
     let server = Running::start(&sizes.program).await?;
     for (what, method) in [("creations", Method::POST), ("updates", Method::PUT)] {
         let outcome = write(&server, sizes, &method).await?;

@@ -25,7 +25,7 @@ const BUILD: &str = r#"chmod 600 ssh_key; mkdir -p built
 const COLLECT_GARBAGE: &str = "ln -sfn /run/booted-system /nix/var/nix/gcroots/booted-system
     nix-env -p /nix/var/nix/profiles/system --delete-generations old && nix-store --gc";
 
-pub async fn measure(lab: &Lab, arguments: &Arguments) -> Result<Table> {
+pub(crate) async fn measure(lab: &Lab, arguments: &Arguments) -> Result<Table> {
     let (sandbox, mut tools) = (
         lab.stack.sandbox(),
         vec![("NICO", None), ("floor", Some(FLOOR.to_owned()))],
@@ -123,7 +123,7 @@ async fn deploy(lab: &Lab, script: Option<&str>, release: &str, motd: &str) -> R
 }
 
 /// Lets `ssh -F ssh_config` in [`shell`] reach the hosts by their names.
-pub fn write_ssh_config(lab: &Lab) -> Result<()> {
+pub(crate) fn write_ssh_config(lab: &Lab) -> Result<()> {
     let sandbox = lab.stack.sandbox();
     let hosts = lab
         .hosts
@@ -139,14 +139,14 @@ pub fn write_ssh_config(lab: &Lab) -> Result<()> {
 }
 
 /// Gives every host the paths of the closure, nearly empty. Whole, they would take 15 GB of memory on 50 hosts.
-pub async fn deploy_small_packages(lab: &Lab) -> Result<()> {
+pub(crate) async fn deploy_small_packages(lab: &Lab) -> Result<()> {
     let flake = include_str!("flake.nix").replace("bs=1200kB", "bs=1kB");
     (lab.stack.sandbox().repository()).write("flake.nix", &flake)?;
     deploy(lab, None, "first", "first").await.map(drop)
 }
 
 /// Runs a script with the operator's network and Nix store.
-pub async fn shell(lab: &Lab, script: &str) -> Result<()> {
+pub(crate) async fn shell(lab: &Lab, script: &str) -> Result<()> {
     let sandbox = lab.stack.sandbox();
     let settings = r#"cd "$0"; export NIX_SSHOPTS='-F ssh_config' SSH_CONFIG_FILE=ssh_config NIX_CONFIG="$NIX_CONFIG
         experimental-features = nix-command flakes""#;

@@ -11,7 +11,7 @@ use tokio::process::Command;
 use crate::lab::Lab;
 use crate::rollout;
 
-pub async fn measure(lab: &Lab, seconds: u32) -> Result<Table> {
+pub(crate) async fn measure(lab: &Lab, seconds: u32) -> Result<Table> {
     let sandbox = lab.stack.sandbox();
     sandbox.repository().write("manifests/none.yaml", "")?;
     let spec =

@@ -13,7 +13,7 @@ use crate::{Arguments, medians};
 const PEER: &str = r#"chmod 600 ssh_key
 echo $HOSTS | xargs -n 1 | xargs -P 64 -I HOST ssh -F ssh_config HOST 'uname -r; nix-store --query --requisites /run/current-system'"#;
 
-pub async fn measure(lab: &Lab, arguments: &Arguments) -> Result<Table> {
+pub(crate) async fn measure(lab: &Lab, arguments: &Arguments) -> Result<Table> {
     write_ssh_config(lab)?;
     deploy_small_packages(lab).await?;
     for name in lab.hosts.keys() {

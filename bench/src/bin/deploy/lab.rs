@@ -21,7 +21,7 @@ use tokio::task::block_in_place;
 use crate::Arguments;
 use crate::link::Link;
 
-pub struct Lab {
+pub(crate) struct Lab {
     pub stack: Stack,
     pub client: Client,
     /// The SSH address of each host.
@@ -32,7 +32,7 @@ pub struct Lab {
     pub kubeadm: Option<Kubeadm>,
 }
 
-pub trait Kind:
+pub(crate) trait Kind:
     Resource<DynamicType = (), Scope = NamespaceResourceScope>
     + Clone
     + Debug
@@ -54,7 +54,7 @@ impl<
 
 impl Lab {
     /// `operator` replaces the binary that is measured, for the operator alone.
-    pub async fn start(arguments: &Arguments, operator: Option<&Path>) -> Result<Self> {
+    pub(crate) async fn start(arguments: &Arguments, operator: Option<&Path>) -> Result<Self> {
         let names = Vec::from_iter((0..arguments.hosts).map(|it| format!("h-{it:03}")));
         let mut sandbox = Sandbox::create(&nico_bench::spawn::nico(arguments.nico.as_deref())?)?;
         let kubeadm = arguments.pods.map(|_| Kubeadm::detect()).transpose()?;
@@ -139,7 +139,7 @@ impl Lab {
         Ok(())
     }
 
-    pub async fn apply<K: Kind>(&self, name: &str, mut object: Value) -> Result<()> {
+    pub(crate) async fn apply<K: Kind>(&self, name: &str, mut object: Value) -> Result<()> {
         object["apiVersion"] = json!(K::api_version(&()));
         object["kind"] = json!(K::kind(&()));
         object["metadata"]["name"] = json!(name);
@@ -149,7 +149,7 @@ impl Lab {
         Ok(())
     }
 
-    pub async fn wait_for<K: Kind>(
+    pub(crate) async fn wait_for<K: Kind>(
         &self,
         name: &str,
         holds: impl Fn(&K) -> Option<bool>,

@@ -23,13 +23,13 @@ struct Direction {
 
 /// A link that all relayed connections share.
 #[derive(Clone, Default)]
-pub struct Link {
+pub(crate) struct Link {
     is_slow: bool,
     directions: Arc<[Mutex<Direction>; 2]>,
 }
 
 impl Link {
-    pub fn new(is_slow: bool) -> Self {
+    pub(crate) fn new(is_slow: bool) -> Self {
         Self {
             is_slow,
             ..Self::default()
@@ -37,7 +37,7 @@ impl Link {
     }
 
     /// The megabytes that clients have sent and received.
-    pub async fn megabytes(&self) -> [f64; 2] {
+    pub(crate) async fn megabytes(&self) -> [f64; 2] {
         [
             self.directions[0].lock().await.bytes,
             self.directions[1].lock().await.bytes,
@@ -46,7 +46,11 @@ impl Link {
     }
 
     /// Returns a new address on `interface` that leads to `target`.
-    pub async fn relay(&self, interface: Ipv4Addr, target: SocketAddr) -> Result<SocketAddr> {
+    pub(crate) async fn relay(
+        &self,
+        interface: Ipv4Addr,
+        target: SocketAddr,
+    ) -> Result<SocketAddr> {
         let (listener, link) = (TcpListener::bind((interface, 0)).await?, self.clone());
         let address = listener.local_addr()?;
         tokio::spawn(async move {

@@ -14,7 +14,7 @@ use serde_json::json;
 use crate::lab::Lab;
 use crate::{Arguments, medians};
 
-pub async fn measure(lab: &Lab, arguments: &Arguments) -> Result<Table> {
+pub(crate) async fn measure(lab: &Lab, arguments: &Arguments) -> Result<Table> {
     let (repository, mut table) = (lab.stack.sandbox().repository(), Table::default());
     repository.write(
         "k3s.nix",
@@ -67,7 +67,7 @@ pub async fn measure(lab: &Lab, arguments: &Arguments) -> Result<Table> {
 }
 
 /// Commits, and returns the seconds, the megabytes and the writes until every node has the commit.
-pub async fn roll_out(lab: &Lab) -> Result<[f64; 3]> {
+pub(crate) async fn roll_out(lab: &Lab) -> Result<[f64; 3]> {
     let (repository, names) = (
         lab.stack.sandbox().repository(),
         Vec::from_iter(lab.hosts.keys()),

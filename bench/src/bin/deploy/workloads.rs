@@ -22,7 +22,7 @@ const DEPLOYMENTS: u32 = 4;
 const REPLICAS: u32 = 2;
 
 /// The Pods that drains move. The others stand for the rest of a large cluster, and have no Node.
-pub const RUNNING_PODS: i64 = (DEPLOYMENTS * REPLICAS) as i64;
+pub(crate) const RUNNING_PODS: i64 = (DEPLOYMENTS * REPLICAS) as i64;
 
 const CONCURRENT_CREATIONS: usize = 16;
 const START_TIMEOUT: Duration = Duration::from_mins(1);
@@ -35,7 +35,7 @@ struct Figures {
     list: f64,
 }
 
-pub async fn measure(arguments: &Arguments, pods: u32) -> Result<Table> {
+pub(crate) async fn measure(arguments: &Arguments, pods: u32) -> Result<Table> {
     let figures = run(arguments, pods, None).await?;
     let previous = match &arguments.previous {
         Some(binary) => Against::Peer(

@@ -30,13 +30,13 @@ let outputs = flake.outputs inputs; cluster = import ./cluster.nix; in outputs /
 }"#;
 
 /// Runs commands with a store and a home directory of their own.
-pub struct Nix {
+pub(crate) struct Nix {
     pub home: PathBuf,
     configuration: String,
 }
 
 impl Nix {
-    pub fn new(directory: &Path) -> Result<Self> {
+    pub(crate) fn new(directory: &Path) -> Result<Self> {
         let directory = std::path::absolute(directory)?;
         let home = directory.join("home");
         fs::create_dir_all(&home)?;
@@ -51,7 +51,7 @@ impl Nix {
         })
     }
 
-    pub fn command(&self, program: impl AsRef<OsStr>) -> Command {
+    pub(crate) fn command(&self, program: impl AsRef<OsStr>) -> Command {
         let mut command = Command::new(program);
         command.env("HOME", &self.home).env_remove("XDG_CACHE_HOME");
         command.env("NIX_CONFIG", &self.configuration);
@@ -60,7 +60,7 @@ impl Nix {
     }
 }
 
-pub struct Repository {
+pub(crate) struct Repository {
     pub directory: PathBuf,
     pub machines: Vec<String>,
 }
@@ -68,7 +68,7 @@ pub struct Repository {
 impl Repository {
     /// Commits a copy of `example` for a cluster with one control plane. Evaluates one system, so that
     /// the inputs and the derivations that all systems share are in the store before any measurement.
-    pub async fn create(
+    pub(crate) async fn create(
         nix: &Nix,
         directory: &Path,
         example: &Path,

@@ -10,7 +10,7 @@ use anyhow::{Context, Result};
 const EXIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The group is removed on drop.
-pub struct MemoryLimit {
+pub(crate) struct MemoryLimit {
     pub directory: PathBuf,
     /// The file with the field `oom_kill`.
     events: &'static str,
@@ -19,7 +19,7 @@ pub struct MemoryLimit {
 impl MemoryLimit {
     /// Creates the group below that of this process with cgroup v1. With cgroup v2, a group that has
     /// processes cannot have children with limits, so the new group is a sibling.
-    pub fn create(bytes: u64) -> Result<Self> {
+    pub(crate) fn create(bytes: u64) -> Result<Self> {
         let groups = fs::read_to_string("/proc/self/cgroup")?;
         let own = |marker| {
             groups
@@ -46,7 +46,7 @@ impl MemoryLimit {
     }
 
     /// Returns the number of processes that the kernel has killed for lack of memory.
-    pub fn kills(&self) -> Result<f64> {
+    pub(crate) fn kills(&self) -> Result<f64> {
         let events = fs::read_to_string(self.directory.join(self.events))?;
         let kills = events.lines().find_map(|it| it.strip_prefix("oom_kill "));
         Ok(kills.context("the kernel does not count kills")?.parse()?)

@@ -45,7 +45,7 @@ const USER_KEY: u8 = 255;
 
 const DEADLINE: Duration = Duration::from_secs(3600);
 
-pub struct Run<'a> {
+pub(crate) struct Run<'a> {
     pub nico: &'a Path,
     pub nix: &'a Nix,
     pub repository: &'a Repository,
@@ -57,7 +57,7 @@ pub struct Run<'a> {
 impl Run<'_> {
     /// Measures from the creation of the configurations until the last one is evaluated. Also returns
     /// the number of processes that evaluated systems.
-    pub async fn measure(&self) -> Result<(Usage, f64)> {
+    pub(crate) async fn measure(&self) -> Result<(Usage, f64)> {
         let server = ApiServer::start(self.nico).await?;
         let client = server.client();
         let _hosts = self.create_machines(&client).await?;

@@ -11,7 +11,7 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 /// Clock ticks per second in `/proc/PID/stat`.
 const TICKS: f64 = 100.0;
 
-pub struct Usage {
+pub(crate) struct Usage {
     pub seconds: f64,
     /// The CPU time of the process and of its children that have exited.
     pub cpu_seconds: f64,
@@ -24,7 +24,7 @@ pub struct Usage {
 }
 
 /// Measures the process `pid` until `work` is done.
-pub async fn during<T>(pid: u32, work: impl Future<Output = T>) -> (Usage, T) {
+pub(crate) async fn during<T>(pid: u32, work: impl Future<Output = T>) -> (Usage, T) {
     let (started, mut peak_bytes, mut children_peak_bytes) = (Instant::now(), 0, 0);
     let mut samples = tokio::time::interval(SAMPLE_INTERVAL);
     tokio::pin!(work);
@@ -51,7 +51,7 @@ pub async fn during<T>(pid: u32, work: impl Future<Output = T>) -> (Usage, T) {
 }
 
 /// Returns the CPU time of the children of this process that have exited.
-pub fn children_cpu_seconds() -> Result<f64> {
+pub(crate) fn children_cpu_seconds() -> Result<f64> {
     Ok(cpu_times(std::process::id())?.iter().skip(2).sum())
 }
 

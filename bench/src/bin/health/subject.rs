@@ -16,7 +16,7 @@ use crate::world::World;
 const STEP: Duration = Duration::from_millis(5);
 
 /// What one look took, and what it saw.
-pub struct Look {
+pub(crate) struct Look {
     /// From the start of the process to its end.
     pub time: Duration,
     /// The processor time of the process, as it was last seen.
@@ -30,7 +30,7 @@ pub struct Look {
 }
 
 /// Looks once.
-pub async fn look(nico: &Path, world: &World) -> anyhow::Result<Look> {
+pub(crate) async fn look(nico: &Path, world: &World) -> anyhow::Result<Look> {
     let before = world.requests().await?;
     let began = Instant::now();
     let mut child = Command::new(nico)

@@ -22,7 +22,7 @@ const LONG_AGO: &str = "2026-01-01T00:00:00Z";
 
 /// How large the cluster is.
 #[derive(Clone, Copy, Debug)]
-pub struct Size {
+pub(crate) struct Size {
     pub nodes: usize,
     pub pods: usize,
     pub kustomizations: usize,
@@ -31,14 +31,14 @@ pub struct Size {
 
 impl Size {
     /// The cluster of the specification.
-    pub const SPECIFIED: Self = Self {
+    pub(crate) const SPECIFIED: Self = Self {
         nodes: 500,
         pods: 10_000,
         kustomizations: 200,
         releases: 200,
     };
     /// One that is quickly made.
-    pub const SMALL: Self = Self {
+    pub(crate) const SMALL: Self = Self {
         nodes: 5,
         pods: 50,
         kustomizations: 5,
@@ -46,12 +46,12 @@ impl Size {
     };
 
     /// Pods on each Node.
-    pub fn pods_of_a_node(self) -> usize {
+    pub(crate) fn pods_of_a_node(self) -> usize {
         self.pods / self.nodes
     }
 
     /// Objects that are surely seen.
-    pub fn objects(self) -> usize {
+    pub(crate) fn objects(self) -> usize {
         self.nodes + self.pods + self.kustomizations + self.releases
     }
 
@@ -61,14 +61,14 @@ impl Size {
 }
 
 /// The cluster in an API server of its own.
-pub struct World {
+pub(crate) struct World {
     server: ApiServer,
     endpoint: Endpoint,
 }
 
 impl World {
     /// Makes the cluster.
-    pub async fn start(nico: &Path, size: Size) -> anyhow::Result<Self> {
+    pub(crate) async fn start(nico: &Path, size: Size) -> anyhow::Result<Self> {
         let server = ApiServer::start(nico).await?;
         let kubeconfig = std::fs::read_to_string(server.kubeconfig())?;
         let endpoint = Endpoint::from_kubeconfig(&kubeconfig)?;
@@ -81,12 +81,12 @@ impl World {
     }
 
     /// The file by which the API server is found.
-    pub fn kubeconfig(&self) -> PathBuf {
+    pub(crate) fn kubeconfig(&self) -> PathBuf {
         self.server.kubeconfig()
     }
 
     /// Requests that were answered so far.
-    pub async fn requests(&self) -> anyhow::Result<u64> {
+    pub(crate) async fn requests(&self) -> anyhow::Result<u64> {
         let mut connection = self.endpoint.connect().await?;
         let page = connection.request(Method::GET, "/metrics", "").await?;
         Ok(sum(

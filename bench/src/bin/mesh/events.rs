@@ -13,7 +13,7 @@ use crate::{LATENCY_LIMIT, Size};
 /// Between two looks for the write.
 const LOOK: Duration = Duration::from_millis(2);
 
-pub async fn measure(
+pub(crate) async fn measure(
     world: &World,
     size: &Size,
     subject: &mut Subject,

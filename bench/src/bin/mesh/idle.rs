@@ -19,7 +19,7 @@ const LISTS: usize = 4;
 const SETTLE: Duration = Duration::from_millis(500);
 const HOUR: f64 = 3600.0;
 
-pub async fn measure(
+pub(crate) async fn measure(
     world: &World,
     resync: Duration,
     subject: &mut Subject,

@@ -11,7 +11,7 @@ use nico_mesh::netmaker::{ClientSettings, Credentials, Netmaker, RuleBody, Secre
 
 use crate::world::{NETWORK, PASSWORD, USER, netmaker};
 
-pub async fn time_of_writes(number: usize) -> anyhow::Result<Duration> {
+pub(crate) async fn time_of_writes(number: usize) -> anyhow::Result<Duration> {
     let server = netmaker().await?;
     let mut members = Vec::with_capacity(number);
     for number in 0..number {

@@ -20,12 +20,12 @@ const HEAP: [(&str, &str); 3] = [
     ("MALLOC_TRIM_THRESHOLD_", "65536"),
 ];
 /// How long to wait for what must come.
-pub const PATIENCE: Duration = Duration::from_secs(600);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(600);
 /// Between two looks at the memory.
 const LOOK: Duration = Duration::from_millis(20);
 
 /// A running `kaput-not run`. Killed when dropped.
-pub struct Subject {
+pub(crate) struct Subject {
     child: Child,
     metrics: u16,
     started: Instant,
@@ -34,14 +34,18 @@ pub struct Subject {
 }
 
 /// Requests to Netmaker, as Netmaker counted them.
-pub struct Requests {
+pub(crate) struct Requests {
     pub logins: usize,
     pub lists: usize,
     pub writes: usize,
 }
 
 impl Subject {
-    pub async fn start(program: &Path, world: &World, resync: Duration) -> anyhow::Result<Self> {
+    pub(crate) async fn start(
+        program: &Path,
+        world: &World,
+        resync: Duration,
+    ) -> anyhow::Result<Self> {
         let metrics = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?
             .local_addr()?
             .port();
@@ -77,7 +81,7 @@ impl Subject {
     }
 
     /// Waits until there are so many rules. Returns how long after the start that was.
-    pub async fn wait_for_rules(
+    pub(crate) async fn wait_for_rules(
         &mut self,
         world: &World,
         number: usize,
@@ -99,7 +103,7 @@ impl Subject {
     }
 
     /// What was asked of Netmaker since requests were forgotten.
-    pub fn requests(&self, world: &World) -> Requests {
+    pub(crate) fn requests(&self, world: &World) -> Requests {
         let seen = world.netmaker.seen();
         let writes = seen.iter().filter(|seen| seen.is_write()).count();
         let is_login = |path: &str| path.ends_with("/authenticate");
@@ -112,17 +116,17 @@ impl Subject {
     }
 
     /// Resident memory, in MB.
-    pub fn memory(&self) -> anyhow::Result<f64> {
+    pub(crate) fn memory(&self) -> anyhow::Result<f64> {
         Ok(process::resident_memory(self.pid()?)? as f64 / 1e6)
     }
 
     /// The highest resident memory that was seen, in MB.
-    pub fn highest_memory(&self) -> f64 {
+    pub(crate) fn highest_memory(&self) -> f64 {
         self.highest
     }
 
     /// Processor time so far.
-    pub fn processor_time(&self) -> anyhow::Result<Duration> {
+    pub(crate) fn processor_time(&self) -> anyhow::Result<Duration> {
         process::processor_time(self.pid()?)
     }
 
@@ -134,7 +138,7 @@ impl Subject {
     }
 
     /// Waits until so many passes were done.
-    pub async fn wait_for_passes(&mut self, number: u64) -> anyhow::Result<()> {
+    pub(crate) async fn wait_for_passes(&mut self, number: u64) -> anyhow::Result<()> {
         let began = Instant::now();
         while self.passes().await < number {
             ensure!(began.elapsed() < PATIENCE, "no pass comes");
@@ -144,7 +148,7 @@ impl Subject {
     }
 
     /// Lets it work for so long, and looks at its memory.
-    pub async fn rest(&mut self, time: Duration) -> anyhow::Result<()> {
+    pub(crate) async fn rest(&mut self, time: Duration) -> anyhow::Result<()> {
         let end = Instant::now() + time;
         loop {
             if let Some(status) = self.child.try_wait()? {

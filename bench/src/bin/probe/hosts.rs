@@ -12,10 +12,10 @@ const FACTS: &str =
 
 /// Seeds of the keys of hosts and user.
 const HOST_KEY: u8 = 1;
-pub const USER_KEY: u8 = 2;
+pub(crate) const USER_KEY: u8 = 2;
 
 #[derive(Args)]
-pub struct Arguments {
+pub(crate) struct Arguments {
     /// How many answer.
     answering: usize,
     /// How many accept connections and say nothing.
@@ -24,7 +24,7 @@ pub struct Arguments {
 
 /// The address of a host: first those that answer, then the silent ones, then those where nobody
 /// listens.
-pub fn address(number: usize) -> Ipv4Addr {
+pub(crate) fn address(number: usize) -> Ipv4Addr {
     let octet = |value: usize| u8::try_from(value % 256).unwrap_or_default();
     Ipv4Addr::new(
         127,
@@ -36,7 +36,7 @@ pub fn address(number: usize) -> Ipv4Addr {
 
 /// Serves until it is killed. Says the port, which is the same on every address.
 #[expect(clippy::print_stdout, reason = "tells the process that measures")]
-pub async fn serve(arguments: &Arguments) -> anyhow::Result<()> {
+pub(crate) async fn serve(arguments: &Arguments) -> anyhow::Result<()> {
     let current = FACTS
         .lines()
         .find_map(|line| line.strip_prefix("fact\tnixos.currentSystem\t"))

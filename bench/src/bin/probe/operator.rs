@@ -20,7 +20,7 @@ const PATIENCE: Duration = Duration::from_secs(900);
 const LOOK: Duration = Duration::from_millis(500);
 
 /// A running operator. Killed when dropped.
-pub struct Operator {
+pub(crate) struct Operator {
     child: Child,
     metrics: u16,
     highest: f64,
@@ -28,7 +28,11 @@ pub struct Operator {
 
 impl Operator {
     /// Starts it and waits until it serves its metrics.
-    pub async fn start(nico: &Path, world: &World, interval: Duration) -> anyhow::Result<Self> {
+    pub(crate) async fn start(
+        nico: &Path,
+        world: &World,
+        interval: Duration,
+    ) -> anyhow::Result<Self> {
         let folder = world.folder();
         std::fs::create_dir_all(&folder)?;
         let metrics = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?
@@ -67,23 +71,23 @@ impl Operator {
     }
 
     /// The heap, in MB.
-    pub fn memory(&self) -> anyhow::Result<f64> {
+    pub(crate) fn memory(&self) -> anyhow::Result<f64> {
         Ok(process::heap(self.pid()?)? as f64 / 1e6)
     }
 
     /// The largest heap that was seen, in MB.
-    pub fn highest_memory(&self) -> f64 {
+    pub(crate) fn highest_memory(&self) -> f64 {
         self.highest
     }
 
     /// Processor time and number of probes so far.
-    pub async fn usage(&self) -> anyhow::Result<(Duration, u64)> {
+    pub(crate) async fn usage(&self) -> anyhow::Result<(Duration, u64)> {
         let probes = sum(&self.page().await?, "nio_ssh_connections_total{");
         Ok((process::processor_time(self.pid()?)?, probes))
     }
 
     /// Waits until so many machines are discoverable.
-    pub async fn wait_for_discoverable(&mut self, machines: usize) -> anyhow::Result<()> {
+    pub(crate) async fn wait_for_discoverable(&mut self, machines: usize) -> anyhow::Result<()> {
         let began = Instant::now();
         loop {
             let found = sum(&self.page().await?, "nio_machines_discoverable{");
@@ -99,7 +103,7 @@ impl Operator {
     }
 
     /// Lets it work for so long, and looks at its memory.
-    pub async fn rest(&mut self, time: Duration) -> anyhow::Result<()> {
+    pub(crate) async fn rest(&mut self, time: Duration) -> anyhow::Result<()> {
         let end = Instant::now() + time;
         while Instant::now() < end {
             tokio::time::sleep(LOOK.min(end.saturating_duration_since(Instant::now()))).await;

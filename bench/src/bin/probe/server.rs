@@ -17,7 +17,7 @@ use crate::web_ui;
 use crate::world::World;
 
 #[derive(Args)]
-pub struct Arguments {
+pub(crate) struct Arguments {
     /// How many machines there are.
     machines: u64,
     /// Probes of each; a day has 1440.
@@ -33,7 +33,7 @@ pub struct Arguments {
     clippy::print_stderr,
     reason = "a program for people"
 )]
-pub async fn measure(nico: &Path, arguments: &Arguments) -> anyhow::Result<()> {
+pub(crate) async fn measure(nico: &Path, arguments: &Arguments) -> anyhow::Result<()> {
     let Arguments {
         machines,
         probes,

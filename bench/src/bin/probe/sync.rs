@@ -15,7 +15,7 @@ const MACHINES: usize = 1000;
 const POLLS: usize = 10;
 
 #[expect(clippy::print_stdout, reason = "the table is the result")]
-pub async fn measure(nico: &Path) -> Result<()> {
+pub(crate) async fn measure(nico: &Path) -> Result<()> {
     let settings = [
         "--metrics-port=0",
         "--health-check-port=0",

@@ -12,7 +12,7 @@ use tokio::process::Command;
 use tokio::task::JoinHandle;
 
 /// Logs in, and reads the live updates of the overview in a task, which ends when they do.
-pub async fn follow_overview(nico: &Path, server: &ApiServer) -> Result<JoinHandle<()>> {
+pub(crate) async fn follow_overview(nico: &Path, server: &ApiServer) -> Result<JoinHandle<()>> {
     let mut login = Command::new(nico);
     login
         .args(["server", "login", "--kubeconfig"])

@@ -30,7 +30,7 @@ const CREATORS: usize = 32;
 const SECRET: &str = "key";
 
 /// A running API server with CRDs and a Secret, and running hosts. Ended when dropped.
-pub struct World {
+pub(crate) struct World {
     api_server: ApiServer,
     port: u16,
     _hosts: Child,
@@ -38,7 +38,7 @@ pub struct World {
 
 impl World {
     /// Starts everything; `answering` hosts and `silent` ones.
-    pub async fn start(
+    pub(crate) async fn start(
         api_server: ApiServer,
         answering: usize,
         silent: usize,
@@ -57,12 +57,12 @@ impl World {
     }
 
     /// The file by which the API server is found.
-    pub fn kubeconfig(&self) -> PathBuf {
+    pub(crate) fn kubeconfig(&self) -> PathBuf {
         self.api_server.kubeconfig()
     }
 
     /// A folder for the operator.
-    pub fn folder(&self) -> PathBuf {
+    pub(crate) fn folder(&self) -> PathBuf {
         self.api_server.folder().join("operator")
     }
 
@@ -93,7 +93,7 @@ impl World {
     }
 
     /// Creates this many Machines.
-    pub async fn create_machines(&self, number: usize) -> anyhow::Result<()> {
+    pub(crate) async fn create_machines(&self, number: usize) -> anyhow::Result<()> {
         let api: Api<Machine> = Api::default_namespaced(self.api_server.client());
         stream::iter(0..number)
             .map(|number| {
@@ -112,7 +112,7 @@ impl World {
     }
 
     /// Commits this many Machines, and lets a Git sync apply them from the returned server.
-    pub async fn sync_machines(
+    pub(crate) async fn sync_machines(
         &self,
         number: usize,
         interval: Duration,

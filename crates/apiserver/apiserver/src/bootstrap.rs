@@ -13,13 +13,14 @@ use crate::status::Status;
 use crate::verbs;
 
 /// Namespaces that every cluster has.
-pub const NAMESPACES: &[&str] = &["default", "kube-node-lease", "kube-public", "kube-system"];
+pub(crate) const NAMESPACES: &[&str] =
+    &["default", "kube-node-lease", "kube-public", "kube-system"];
 
 /// Makes a namespace if it is missing.
 ///
 /// # Errors
 /// What the write says.
-pub async fn ensure_namespace(api: &Arc<Api>, name: &str) -> Result<(), Status> {
+pub(crate) async fn ensure_namespace(api: &Arc<Api>, name: &str) -> Result<(), Status> {
     let metadata = json!({"metadata": {"name": name}});
     ensure(api, ("", "namespaces"), None, metadata).await
 }
@@ -28,7 +29,7 @@ pub async fn ensure_namespace(api: &Arc<Api>, name: &str) -> Result<(), Status> 
 ///
 /// # Errors
 /// What the writes say.
-pub async fn ensure_objects(api: &Arc<Api>) -> Result<(), Status> {
+pub(crate) async fn ensure_objects(api: &Arc<Api>) -> Result<(), Status> {
     ensure(api, ("", "services"), Some("default"), kubernetes()).await?;
     for (name, value, description) in SYSTEM_PRIORITIES {
         let class = json!({

@@ -1,11 +1,11 @@
 //! Timestamps in the format of object metadata.
 
 /// The present time.
-pub fn now() -> String {
+pub(crate) fn now() -> String {
     time_text(nico_clock::now())
 }
 
 /// A time: RFC 3339, to the second.
-pub fn time_text(time: jiff::Timestamp) -> String {
+pub(crate) fn time_text(time: jiff::Timestamp) -> String {
     format!("{time:.0}")
 }

@@ -17,7 +17,7 @@ use nico_apiserver_storage::{Revision, Stored};
 ///
 /// # Errors
 /// 500 if the bytes are not a JSON object, or a webhook would have to convert it.
-pub fn decode(kind: &Kind, stored: &Stored) -> Result<Value, Status> {
+pub(crate) fn decode(kind: &Kind, stored: &Stored) -> Result<Value, Status> {
     let mut object: Value = serde_json::from_slice(&stored.value)
         .map_err(|error| Status::internal(format!("cannot read {}: {error}", stored.key)))?;
     if !object.is_object() || !object["metadata"].is_object() {
@@ -37,7 +37,7 @@ pub fn decode(kind: &Kind, stored: &Stored) -> Result<Value, Status> {
 ///
 /// # Errors
 /// 500 if a webhook would have to convert it.
-pub fn check_storable(kind: &Kind) -> Result<(), Status> {
+pub(crate) fn check_storable(kind: &Kind) -> Result<(), Status> {
     let conversion = kind.custom().and_then(|custom| custom.conversion.as_ref());
     conversion.map_or(Ok(()), |webhook| {
         let storage_version = format!("{}/{}", kind.group, webhook.storage_version);
@@ -58,7 +58,7 @@ fn check_conversion(kind: &Kind, from: &str, to: &str) -> Result<(), Status> {
 }
 
 /// Brings a custom resource into the form that it has when it has been stored and is read again.
-pub fn fit_to_schema(kind: &Kind, object: &mut Value) {
+pub(crate) fn fit_to_schema(kind: &Kind, object: &mut Value) {
     if let Some(custom) = kind.custom() {
         read_from(custom, &custom.storage_version, object);
     }
@@ -81,7 +81,7 @@ fn read_from(custom: &CustomResource, stored_version: &str, object: &mut Value) 
 
 /// Whether an object is stored in the version in which its kind is stored now. If not, even a write
 /// that changes nothing else is done, so that the old version can go one day.
-pub fn is_in_storage_version(kind: &Kind, stored: &Stored) -> bool {
+pub(crate) fn is_in_storage_version(kind: &Kind, stored: &Stored) -> bool {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
     struct Versioned {
@@ -102,7 +102,7 @@ fn version_in(api_version: &str) -> &str {
 }
 
 /// Turns an object into what is stored.
-pub fn encode(kind: &Kind, object: &Value) -> bytes::Bytes {
+pub(crate) fn encode(kind: &Kind, object: &Value) -> bytes::Bytes {
     let object = objects::to_storage(kind, object);
     // A copy of just its length: what it was written to is larger.
     bytes::Bytes::copy_from_slice(&write_json(&Unversioned(&object)))
@@ -110,7 +110,7 @@ pub fn encode(kind: &Kind, object: &Value) -> bytes::Bytes {
 
 /// An object or a part of one as text. Most have room in what is taken at first, so that it need
 /// not grow, and be copied, again and again.
-pub fn write_json(value: &impl Serialize) -> Vec<u8> {
+pub(crate) fn write_json(value: &impl Serialize) -> Vec<u8> {
     let mut text = Vec::with_capacity(4096);
     serde_json::to_writer(&mut text, value).expect("a JSON value can be written");
     text
@@ -155,7 +155,7 @@ impl Serialize for UnversionedMetadata<'_> {
 /// Shows objects of a kind without reading them: most are stored as they are shown, but for their
 /// resourceVersion.
 #[derive(Debug)]
-pub struct Copier {
+pub(crate) struct Copier {
     /// How the text of such an object begins, up to its first metadata. None for custom resources:
     /// their schemas may have changed since they were written.
     beginning: Option<String>,
@@ -163,7 +163,7 @@ pub struct Copier {
 
 impl Copier {
     /// For objects of a kind.
-    pub fn new(kind: &Kind) -> Self {
+    pub(crate) fn new(kind: &Kind) -> Self {
         let beginning = format!(
             r#"{{"kind":"{}","apiVersion":"{}","metadata":{{"#,
             kind.kind,
@@ -175,7 +175,7 @@ impl Copier {
     }
 
     /// The text of an object as it is shown; none if it has to be [decoded](decode).
-    pub fn copy(&self, stored: &[u8], revision: Revision) -> Option<Vec<u8>> {
+    pub(crate) fn copy(&self, stored: &[u8], revision: Revision) -> Option<Vec<u8>> {
         let beginning = self.beginning.as_ref()?.as_bytes();
         let rest = stored.strip_prefix(beginning)?;
         let version = format!(r#""resourceVersion":"{revision}","#);

@@ -20,11 +20,11 @@ use crate::status::Status;
 use nico_apiserver_storage::{Change, Changes, Revision, Stored};
 
 /// How many bytes of events are sent in one piece, roughly.
-pub const PIECE: usize = 64 * 1024;
+pub(crate) const PIECE: usize = 64 * 1024;
 /// How long a watch waits for more events after it had to send several in one piece. Sending and
 /// receiving a piece costs as much as many events in it. As long as events come one by one, each is
 /// sent at once.
-pub const PIECE_INTERVAL: Duration = Duration::from_millis(5);
+pub(crate) const PIECE_INTERVAL: Duration = Duration::from_millis(5);
 /// How many bytes are kept for those who are a little behind. Others make theirs themselves.
 const LIMIT: usize = 8 * PIECE;
 /// What keeping a piece costs beside its bytes, roughly.
@@ -32,7 +32,7 @@ const OVERHEAD: usize = 256;
 
 /// The feeds that somebody watches.
 #[derive(Debug, Default)]
-pub struct Feeds(Mutex<HashMap<Topic, Weak<Feed>>>);
+pub(crate) struct Feeds(Mutex<HashMap<Topic, Weak<Feed>>>);
 
 /// What a feed shows: the keys with a prefix, in which version of the kind, in which form. The kind
 /// counts as the thing it is: when a definition changes, its kinds are made anew.
@@ -45,7 +45,7 @@ struct Topic {
 
 impl Feeds {
     /// The feed of a collection.
-    pub fn of(&self, prefix: &str, kind: &Arc<Kind>, wanted: Wanted) -> Arc<Feed> {
+    pub(crate) fn of(&self, prefix: &str, kind: &Arc<Kind>, wanted: Wanted) -> Arc<Feed> {
         let topic = Topic {
             prefix: prefix.to_owned(),
             kind_address: Arc::as_ptr(kind) as usize,
@@ -69,7 +69,7 @@ impl Feeds {
 
 /// The events of one collection for those who want them all.
 #[derive(Debug)]
-pub struct Feed {
+pub(crate) struct Feed {
     /// Also keeps its address from being used again.
     kind: Arc<Kind>,
     /// Where whole objects are wanted.
@@ -89,7 +89,7 @@ struct Recent {
 
 /// Events as they are sent.
 #[derive(Debug)]
-pub struct Piece {
+pub(crate) struct Piece {
     /// The revision of the first of them.
     first: Revision,
     /// Up to here nothing is missing.
@@ -102,7 +102,7 @@ pub struct Piece {
 
 impl Feed {
     /// The piece to send after a revision, if there is one already.
-    pub fn made(&self, after: Revision) -> Option<Arc<Piece>> {
+    pub(crate) fn made(&self, after: Revision) -> Option<Arc<Piece>> {
         let recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
         recent.after(after)
     }
@@ -113,7 +113,11 @@ impl Feed {
     ///
     /// # Errors
     /// If the first of them cannot be shown.
-    pub fn piece(&self, after: Revision, changes: &Changes) -> Result<Option<Arc<Piece>>, Status> {
+    pub(crate) fn piece(
+        &self,
+        after: Revision,
+        changes: &Changes,
+    ) -> Result<Option<Arc<Piece>>, Status> {
         // Whoever else comes wants the same piece, so it may as well wait.
         let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(piece) = recent.after(after) {
@@ -140,7 +144,7 @@ impl Feed {
 
     /// Until when everybody waits, so that more events come together in the next piece; none if the
     /// next event is to be sent at once.
-    pub fn pause(&self) -> Option<Instant> {
+    pub(crate) fn pause(&self) -> Option<Instant> {
         let recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
         recent.pause.filter(|pause| Instant::now() < *pause)
     }
@@ -235,7 +239,7 @@ impl Piece {
 }
 
 /// Adds an event to what is sent.
-pub fn write_line(lines: &mut Vec<u8>, event: &str, object: &[u8]) {
+pub(crate) fn write_line(lines: &mut Vec<u8>, event: &str, object: &[u8]) {
     let event = format!(r#"{{"type":"{event}","object":"#);
     for part in [event.as_bytes(), object, b"}\n"] {
         lines.extend_from_slice(part);

@@ -6,10 +6,10 @@ use crate::objects;
 use crate::registry::Kind;
 
 /// The annotation of the bookmark that ends the initial events of a watch.
-pub const INITIAL_EVENTS_END: &str = "k8s.io/initial-events-end";
+pub(crate) const INITIAL_EVENTS_END: &str = "k8s.io/initial-events-end";
 
 /// The metadata of an object.
-pub fn partial(kind: &Kind, object: &Value, meta_version: &str) -> Value {
+pub(crate) fn partial(kind: &Kind, object: &Value, meta_version: &str) -> Value {
     let mut metadata = object["metadata"].clone();
     objects::drop_annotated_fields(kind, &mut metadata);
     json!({

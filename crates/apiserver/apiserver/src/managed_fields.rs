@@ -15,7 +15,7 @@ const SCALE: &str = "scale";
 
 /// Who writes.
 #[derive(Clone, Debug)]
-pub struct Writer<'a> {
+pub(crate) struct Writer<'a> {
     /// The field manager.
     pub manager: &'a str,
     /// The subresource that is written.
@@ -23,14 +23,25 @@ pub struct Writer<'a> {
 }
 
 /// Notes what a creation or update changed.
-pub fn track_update(kind: &Kind, before: Option<&Value>, after: &mut Value, writer: &Writer<'_>) {
+pub(crate) fn track_update(
+    kind: &Kind,
+    before: Option<&Value>,
+    after: &mut Value,
+    writer: &Writer<'_>,
+) {
     if let Some(types) = types(kind) {
         apply::track_update(before, after, &update_request(kind, writer), &types);
     }
 }
 
 /// Notes who has set the replicas, which are at the path `replicas`, by a scale.
-pub fn track_scale(kind: &Kind, before: &Value, after: &mut Value, replicas: &str, manager: &str) {
+pub(crate) fn track_scale(
+    kind: &Kind,
+    before: &Value,
+    after: &mut Value,
+    replicas: &str,
+    manager: &str,
+) {
     let wanted = |object| json_path::get_path(object, replicas).and_then(Value::as_i64);
     if let Some(types) = types(kind)
         && wanted(before) != wanted(after)
@@ -49,7 +60,7 @@ pub fn track_scale(kind: &Kind, before: &Value, after: &mut Value, replicas: &st
 /// # Errors
 /// 409 if others own what would change, 500 if the configuration does not fit the kind, as with a
 /// real server.
-pub fn apply(
+pub(crate) fn apply(
     kind: &Kind,
     live: Option<&Value>,
     applied: &Value,

@@ -29,7 +29,7 @@ const DURATIONS: [f64; 22] = [
 /// What requests ask for, as far as metrics tell them apart. Of what is not served only the verb
 /// is told, so that clients cannot make any number of metrics.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub struct Asked {
+pub(crate) struct Asked {
     verb: &'static str,
     group: String,
     version: String,
@@ -52,7 +52,7 @@ struct OfResource {
 
 /// Counts requests. Clones count together.
 #[derive(Clone, Debug)]
-pub struct Metrics {
+pub(crate) struct Metrics {
     requests: Family<Answered, Counter>,
     durations: Family<Asked, Histogram, fn() -> Histogram>,
     running: Family<Asked, Gauge>,
@@ -60,7 +60,7 @@ pub struct Metrics {
 
 /// A watch that is open; dropped with it.
 #[derive(Debug)]
-pub struct Running(Gauge);
+pub(crate) struct Running(Gauge);
 
 impl Drop for Running {
     fn drop(&mut self) {
@@ -82,7 +82,7 @@ impl Default for Metrics {
 impl Asked {
     /// What a request asks for. `verb` is that of the rules, `kind` the one that is served under
     /// the path.
-    pub fn of(verb: &str, path: Option<&ResourcePath>, kind: Option<&Kind>) -> Self {
+    pub(crate) fn of(verb: &str, path: Option<&ResourcePath>, kind: Option<&Kind>) -> Self {
         let verb = written(verb);
         let (Some(path), Some(kind)) = (path, kind) else {
             return Self {
@@ -133,7 +133,7 @@ fn written(verb: &str) -> &'static str {
 impl Metrics {
     /// Counts a request that was answered. Of a watch, only the beginning is answered by then, so
     /// that its duration is not counted.
-    pub fn count(&self, asked: Asked, code: StatusCode, took: Duration) {
+    pub(crate) fn count(&self, asked: Asked, code: StatusCode, took: Duration) {
         if asked.verb != "WATCH" {
             self.durations
                 .get_or_create(&asked)
@@ -144,7 +144,7 @@ impl Metrics {
     }
 
     /// Counts a watch as open, until what this returns is dropped.
-    pub fn watch(&self, path: &ResourcePath, kind: &Kind) -> Running {
+    pub(crate) fn watch(&self, path: &ResourcePath, kind: &Kind) -> Running {
         let asked = Asked::of("watch", Some(path), Some(kind));
         let gauge = self.running.get_or_create_owned(&asked);
         gauge.inc();
@@ -155,7 +155,7 @@ impl Metrics {
     ///
     /// # Errors
     /// 500 if the storage does not work.
-    pub async fn show(&self, storage: &dyn Storage) -> Result<Answer, Status> {
+    pub(crate) async fn show(&self, storage: &dyn Storage) -> Result<Answer, Status> {
         let stored = storage.list("", None, None, None).await;
         let stored = stored?;
         let objects: Family<OfResource, Gauge> = Family::default();

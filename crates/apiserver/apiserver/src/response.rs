@@ -18,7 +18,7 @@ use crate::table;
 
 /// A successful answer.
 #[derive(Debug)]
-pub enum Answer {
+pub(crate) enum Answer {
     /// A document that is sent as it is.
     Document {
         /// The code.
@@ -41,7 +41,7 @@ pub enum Answer {
 
 impl Answer {
     /// A document with code 200.
-    pub fn json(value: Value) -> Self {
+    pub(crate) fn json(value: Value) -> Self {
         Self::Document {
             code: StatusCode::OK,
             value,
@@ -49,7 +49,7 @@ impl Answer {
     }
 
     /// Bytes of a content type, with code 200.
-    pub fn bytes(content_type: &'static str, bytes: impl Into<Body>) -> Self {
+    pub(crate) fn bytes(content_type: &'static str, bytes: impl Into<Body>) -> Self {
         let mut response = Response::new(bytes.into());
         response
             .headers_mut()
@@ -58,7 +58,7 @@ impl Answer {
     }
 
     /// Bytes that a client may keep, with code 200. `tag` is their `ETag`.
-    pub fn tagged(content_type: &'static str, bytes: impl Into<Body>, tag: &str) -> Self {
+    pub(crate) fn tagged(content_type: &'static str, bytes: impl Into<Body>, tag: &str) -> Self {
         let mut response = Response::new(bytes.into());
         let headers = response.headers_mut();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
@@ -70,14 +70,14 @@ impl Answer {
     }
 
     /// 204: there is nothing to tell.
-    pub fn nothing() -> Self {
+    pub(crate) fn nothing() -> Self {
         let mut response = Response::new(Body::empty());
         *response.status_mut() = StatusCode::NO_CONTENT;
         Self::Raw(response)
     }
 
     /// 304: what the client keeps is still so.
-    pub fn unchanged(tag: &str) -> Self {
+    pub(crate) fn unchanged(tag: &str) -> Self {
         let mut response = Response::new(Body::empty());
         *response.status_mut() = StatusCode::NOT_MODIFIED;
         if let Ok(tag) = HeaderValue::from_str(tag) {
@@ -87,7 +87,7 @@ impl Answer {
     }
 
     /// 301: it is somewhere else.
-    pub fn moved(place: &str) -> Self {
+    pub(crate) fn moved(place: &str) -> Self {
         let mut response = Response::new(Body::empty());
         *response.status_mut() = StatusCode::MOVED_PERMANENTLY;
         if let Ok(place) = HeaderValue::from_str(place) {
@@ -97,7 +97,7 @@ impl Answer {
     }
 
     /// The answer, which is always the same under this URL: clients need not ask again.
-    pub fn immutable(mut self) -> Self {
+    pub(crate) fn immutable(mut self) -> Self {
         if let Self::Raw(response) = &mut self {
             let forever = HeaderValue::from_static("public, immutable");
             response.headers_mut().insert(CACHE_CONTROL, forever);
@@ -111,7 +111,7 @@ impl Answer {
     }
 
     /// The HTTP status code.
-    pub fn code(&self) -> StatusCode {
+    pub(crate) fn code(&self) -> StatusCode {
         match self {
             Self::Document { code, .. } | Self::Object { code, .. } => *code,
             Self::Raw(response) => response.status(),
@@ -119,7 +119,7 @@ impl Answer {
     }
 
     /// Writes the answer as the client wants it.
-    pub fn respond(self, request: &Request) -> Response {
+    pub(crate) fn respond(self, request: &Request) -> Response {
         let wanted = request.wanted().unwrap_or_default();
         match self {
             Self::Document { code, value } => write(code, &value, wanted),
@@ -201,12 +201,12 @@ fn without_empty_continue(metadata: &Value) -> Value {
 }
 
 /// The answer for an error of a request, in the encoding that the client accepts.
-pub fn refusal(request: &Request, status: &Status) -> Response {
+pub(crate) fn refusal(request: &Request, status: &Status) -> Response {
     error_as(request.wanted().unwrap_or_default(), status)
 }
 
 /// The answer for an error, as JSON.
-pub fn error(status: &Status) -> Response {
+pub(crate) fn error(status: &Status) -> Response {
     error_as(Wanted::default(), status)
 }
 
@@ -247,7 +247,7 @@ fn write(code: StatusCode, value: &Value, wanted: Wanted) -> Response {
 }
 
 /// Headers that every answer carries.
-pub fn finish(mut response: Response, method: &Method) -> Response {
+pub(crate) fn finish(mut response: Response, method: &Method) -> Response {
     let id = uuid::Uuid::new_v4().to_string();
     if let Ok(id) = HeaderValue::from_str(&id) {
         response

@@ -33,7 +33,7 @@ pub struct Mutation {
 }
 
 /// Answers a request.
-pub async fn handle(api: &Arc<Api>, request: &Request) -> Response {
+pub(crate) async fn handle(api: &Arc<Api>, request: &Request) -> Response {
     let target = path::parse(&request.path);
     let answer = answer(api, request, &target).await;
     let mutation = mutation(request, &target, answer.as_ref().ok());

@@ -17,7 +17,7 @@ use nico_apiserver_storage::Storage;
 
 /// Everything that requests and controllers share.
 #[derive(Debug)]
-pub struct Api {
+pub(crate) struct Api {
     /// Where objects are kept.
     pub storage: Arc<dyn Storage>,
     /// Which kinds are served.
@@ -40,7 +40,7 @@ pub struct Api {
 
 /// The object, or the collection, that a request is about.
 #[derive(Debug)]
-pub struct Scope<'a> {
+pub(crate) struct Scope<'a> {
     /// The server's state.
     pub api: &'a Arc<Api>,
     /// The kind.
@@ -53,7 +53,11 @@ pub struct Scope<'a> {
 
 impl Api {
     /// A server's state with built-in kinds only.
-    pub fn new(storage: Arc<dyn Storage>, access: Access, shutdown: CancellationToken) -> Self {
+    pub(crate) fn new(
+        storage: Arc<dyn Storage>,
+        access: Access,
+        shutdown: CancellationToken,
+    ) -> Self {
         Self {
             storage,
             registry: Registry::new(),
@@ -70,12 +74,12 @@ impl Api {
 
 impl Scope<'_> {
     /// The namespace of the path.
-    pub fn namespace(&self) -> Option<&str> {
+    pub(crate) fn namespace(&self) -> Option<&str> {
         self.path.namespace.as_deref()
     }
 
     /// The key of the object with this name.
-    pub fn key(&self, name: &str) -> String {
+    pub(crate) fn key(&self, name: &str) -> String {
         self.kind.key(self.namespace(), name)
     }
 }

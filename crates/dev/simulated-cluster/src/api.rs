@@ -16,38 +16,38 @@ const REWATCH: Duration = Duration::from_millis(500);
 
 /// A client of an API server on this machine.
 #[derive(Clone)]
-pub struct Api(pub Client);
+pub(crate) struct Api(pub Client);
 
-pub fn text(value: &Value) -> &str {
+pub(crate) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-pub fn items(value: &Value) -> &[Value] {
+pub(crate) fn items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
-pub fn name(object: &Value) -> &str {
+pub(crate) fn name(object: &Value) -> &str {
     text(&object["metadata"]["name"])
 }
 
-pub fn namespace(object: &Value) -> &str {
+pub(crate) fn namespace(object: &Value) -> &str {
     text(&object["metadata"]["namespace"])
 }
 
 /// The condition of a type; null if there is none.
-pub fn condition<'a>(object: &'a Value, kind: &str) -> &'a Value {
+pub(crate) fn condition<'a>(object: &'a Value, kind: &str) -> &'a Value {
     let mut conditions = items(&object["status"]["conditions"]).iter();
     conditions
         .find(|it| it["type"] == kind)
         .unwrap_or(&Value::Null)
 }
 
-pub fn now() -> String {
+pub(crate) fn now() -> String {
     jiff::Timestamp::now().strftime("%FT%TZ").to_string()
 }
 
 /// A condition for an object, which keeps its time while its status stays.
-pub fn new_condition(object: &Value, [kind, status, reason, message]: [&str; 4]) -> Value {
+pub(crate) fn new_condition(object: &Value, [kind, status, reason, message]: [&str; 4]) -> Value {
     let old = condition(object, kind);
     let since = old["lastTransitionTime"].as_str();
     let since = since.filter(|_| old["status"] == status);
@@ -56,7 +56,7 @@ pub fn new_condition(object: &Value, [kind, status, reason, message]: [&str; 4])
 }
 
 /// The path of a collection; `prefix` is as `apis/apps/v1`, and `namespace` may be empty.
-pub fn collection(prefix: &str, namespace: &str, resource: &str) -> String {
+pub(crate) fn collection(prefix: &str, namespace: &str, resource: &str) -> String {
     match namespace {
         "" => format!("/{prefix}/{resource}"),
         _ => format!("/{prefix}/namespaces/{namespace}/{resource}"),
@@ -64,7 +64,7 @@ pub fn collection(prefix: &str, namespace: &str, resource: &str) -> String {
 }
 
 /// None for these statuses, which are no failure to the caller.
-pub fn unless(codes: &[u16], result: kube::Result<Value>) -> kube::Result<Option<Value>> {
+pub(crate) fn unless(codes: &[u16], result: kube::Result<Value>) -> kube::Result<Option<Value>> {
     match result {
         Err(kube::Error::Api(status)) if codes.contains(&status.code) => Ok(None),
         result => result.map(Some),
@@ -72,7 +72,7 @@ pub fn unless(codes: &[u16], result: kube::Result<Value>) -> kube::Result<Option
 }
 
 impl Api {
-    pub async fn connect(
+    pub(crate) async fn connect(
         kubeconfig: &str,
     ) -> Result<Self, Box<dyn std::error::Error + Send + Sync>> {
         let kubeconfig = Kubeconfig::from_yaml(kubeconfig)?;
@@ -103,7 +103,7 @@ impl Api {
             .await
     }
 
-    pub async fn get(&self, path: &str) -> kube::Result<Option<Value>> {
+    pub(crate) async fn get(&self, path: &str) -> kube::Result<Option<Value>> {
         unless(
             &[404],
             self.send(Method::GET, path, "json", &Value::Null).await,
@@ -111,30 +111,30 @@ impl Api {
     }
 
     /// Empty for a kind that is not served.
-    pub async fn list(&self, path: &str) -> kube::Result<Vec<Value>> {
+    pub(crate) async fn list(&self, path: &str) -> kube::Result<Vec<Value>> {
         match self.get(path).await?.unwrap_or_default()["items"].take() {
             Value::Array(items) => Ok(items),
             _ => Ok(Vec::new()),
         }
     }
 
-    pub async fn create(&self, path: &str, object: &Value) -> kube::Result<Value> {
+    pub(crate) async fn create(&self, path: &str, object: &Value) -> kube::Result<Value> {
         self.send(Method::POST, path, "json", object).await
     }
 
-    pub async fn patch(&self, path: &str, patch: &Value) -> kube::Result<Value> {
+    pub(crate) async fn patch(&self, path: &str, patch: &Value) -> kube::Result<Value> {
         self.send(Method::PATCH, path, "merge-patch+json", patch)
             .await
     }
 
     /// On the server; `path` has the manager in its query.
-    pub async fn apply(&self, path: &str, object: &Value) -> kube::Result<Value> {
+    pub(crate) async fn apply(&self, path: &str, object: &Value) -> kube::Result<Value> {
         self.send(Method::PATCH, path, "apply-patch+yaml", object)
             .await
     }
 
     /// At once, if it is there.
-    pub async fn delete(&self, path: &str) -> kube::Result<()> {
+    pub(crate) async fn delete(&self, path: &str) -> kube::Result<()> {
         let options = json!({"gracePeriodSeconds": 0});
         unless(
             &[404],
@@ -144,7 +144,7 @@ impl Api {
     }
 
     /// Starts a task that notifies `wake` of all changes in a collection.
-    pub fn watch(&self, path: &str, wake: &Arc<Notify>) {
+    pub(crate) fn watch(&self, path: &str, wake: &Arc<Notify>) {
         let (client, path, wake) = (self.0.clone(), format!("{path}?watch=1"), wake.clone());
         tokio::spawn(async move {
             let mut buffer = vec![0; 64 << 10];

@@ -19,7 +19,7 @@ impl Drop for Background {
 
 impl Background {
     /// Runs `start` in a new thread, in which the tasks that it spawns go on.
-    pub async fn start<T: Send + 'static>(
+    pub(crate) async fn start<T: Send + 'static>(
         start: impl FnOnce() -> Pin<Box<dyn Future<Output = T>>> + Send + 'static,
     ) -> io::Result<(T, Self)> {
         let (stop, (sender, started)) = (CancellationToken::new(), oneshot::channel());

@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 use crate::api::{Api, collection, condition, items, name, namespace, new_condition, text};
 
 /// The message of a kubelet without a CNI.
-pub const NO_NETWORK: &str = "container runtime network not ready: NetworkReady=false \
+pub(crate) const NO_NETWORK: &str = "container runtime network not ready: NetworkReady=false \
     reason:NetworkPluginNotReady message:Network plugin returns error: cni plugin not initialized";
 
 const APPS: &str = "apis/apps/v1";
@@ -23,7 +23,7 @@ const WORKLOADS: [&str; 3] = ["daemonsets", "deployments", "statefulsets"];
 const BURST: Duration = Duration::from_millis(30);
 
 /// Runs for ever.
-pub async fn run(api: Api) {
+pub(crate) async fn run(api: Api) {
     let wake = Arc::new(Notify::new());
     for resource in WORKLOADS {
         api.watch(&collection(APPS, "", resource), &wake);
@@ -71,7 +71,7 @@ async fn round(api: &Api) -> kube::Result<()> {
 }
 
 /// Whether a Pod of the newest template is ready.
-pub fn is_ready(workload: &Value) -> bool {
+pub(crate) fn is_ready(workload: &Value) -> bool {
     let status = &workload["status"];
     let ready = status["readyReplicas"]
         .as_u64()

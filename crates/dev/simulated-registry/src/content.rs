@@ -96,7 +96,5 @@ impl Content {
 }
 
 fn digest(bytes: &[u8]) -> String {
-    let digits = Sha256::digest(bytes).into_iter();
-    let digits = String::from_iter(digits.map(|byte| format!("{byte:02x}")));
-    format!("sha256:{digits}")
+    format!("sha256:{}", hex::encode(Sha256::digest(bytes)))
 }

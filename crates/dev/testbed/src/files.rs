@@ -14,14 +14,14 @@ use crate::process::io;
 
 /// A directory with all of it, removed when it is dropped.
 #[derive(Debug)]
-pub struct Files {
+pub(crate) struct Files {
     directory: TempDir,
     token: String,
 }
 
 impl Files {
     /// Makes a key and a token.
-    pub fn make() -> Result<Self, TestbedError> {
+    pub(crate) fn make() -> Result<Self, TestbedError> {
         let directory = TempDir::new().map_err(io("make a directory"))?;
         let token = format!("{:032x}", rand::random::<u128>());
         let files = Self { directory, token };
@@ -38,17 +38,17 @@ impl Files {
     }
 
     /// The path of a file or a directory.
-    pub fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.directory.path().join(name)
     }
 
     /// The certificate that kube-apiserver makes for itself and its authority.
-    pub fn certificate(&self) -> PathBuf {
+    pub(crate) fn certificate(&self) -> PathBuf {
         self.path("certificates/apiserver.crt")
     }
 
     /// Writes a file that only its owner can read.
-    pub fn write(&self, name: &str, content: &str) -> Result<PathBuf, TestbedError> {
+    pub(crate) fn write(&self, name: &str, content: &str) -> Result<PathBuf, TestbedError> {
         let path = self.path(name);
         let mut file = OpenOptions::new();
         file.write(true).create(true).truncate(true).mode(0o600);
@@ -60,7 +60,7 @@ impl Files {
 
     /// An administrator's kubeconfig, that works from everywhere on this machine. The certificate is
     /// checked by a name that it always has: of addresses it names only the one that was asked for.
-    pub fn kubeconfig(&self, url: &str) -> Result<String, TestbedError> {
+    pub(crate) fn kubeconfig(&self, url: &str) -> Result<String, TestbedError> {
         let path = self.certificate();
         let authority = std::fs::read(&path).map_err(io(format!("read {}", path.display())))?;
         Ok(format!(

@@ -20,7 +20,7 @@ const SHOWN: usize = 4000;
 
 /// A process. Killed when it is dropped.
 #[derive(Debug)]
-pub struct Process {
+pub(crate) struct Process {
     program: &'static str,
     child: Child,
     log: PathBuf,
@@ -28,7 +28,7 @@ pub struct Process {
 
 impl Process {
     /// Starts a program of a folder; what it says goes to a file.
-    pub fn start<I, S>(
+    pub(crate) fn start<I, S>(
         folder: &Path,
         program: &'static str,
         log: PathBuf,
@@ -62,7 +62,7 @@ impl Process {
     }
 
     /// Waits until `look` gives something.
-    pub async fn wait_for<T>(
+    pub(crate) async fn wait_for<T>(
         &mut self,
         mut look: impl AsyncFnMut() -> Option<T>,
     ) -> Result<T, TestbedError> {
@@ -82,7 +82,7 @@ impl Process {
     }
 
     /// Ends it, and returns when it has ended.
-    pub async fn kill(mut self) {
+    pub(crate) async fn kill(mut self) {
         // It fails if the process has ended already.
         self.child.kill().await.ok();
     }
@@ -99,14 +99,14 @@ impl Process {
 }
 
 /// A port that was free just now.
-pub fn free_port() -> Result<u16, TestbedError> {
+pub(crate) fn free_port() -> Result<u16, TestbedError> {
     let socket = TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
     let address = socket.and_then(|socket| socket.local_addr());
     Ok(address.map_err(io("find a free port"))?.port())
 }
 
 /// An error of the system while something was being done.
-pub fn io(what: impl Into<String>) -> impl FnOnce(std::io::Error) -> TestbedError {
+pub(crate) fn io(what: impl Into<String>) -> impl FnOnce(std::io::Error) -> TestbedError {
     let what = what.into();
     move |source| TestbedError::Io { what, source }
 }

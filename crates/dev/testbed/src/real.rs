@@ -22,7 +22,7 @@ const CONTROLLERS: &str = "garbage-collector-controller,namespace-controller,\
 
 /// The processes. They are killed in the order of the fields, then the files go.
 #[derive(Debug)]
-pub struct Real {
+pub(crate) struct Real {
     controllers: Option<Process>,
     apiserver: Process,
     etcd: Process,
@@ -33,7 +33,7 @@ pub struct Real {
 
 impl Real {
     /// Starts the binaries of a folder.
-    pub async fn start(folder: &Path, address: [u8; 4]) -> Result<Self, TestbedError> {
+    pub(crate) async fn start(folder: &Path, address: [u8; 4]) -> Result<Self, TestbedError> {
         let mut attempt = 1;
         loop {
             match Self::try_start(folder, address).await {
@@ -75,17 +75,17 @@ impl Real {
     }
 
     /// The URL of the API server.
-    pub fn url(&self) -> String {
+    pub(crate) fn url(&self) -> String {
         self.url.clone()
     }
 
     /// An administrator's kubeconfig.
-    pub fn kubeconfig(&self) -> &str {
+    pub(crate) fn kubeconfig(&self) -> &str {
         &self.kubeconfig
     }
 
     /// Ends all processes.
-    pub async fn shutdown(self) {
+    pub(crate) async fn shutdown(self) {
         for process in self
             .controllers
             .into_iter()
@@ -96,7 +96,7 @@ impl Real {
     }
 
     /// Whether there is a controller manager.
-    pub fn has_controllers(&self) -> bool {
+    pub(crate) fn has_controllers(&self) -> bool {
         self.controllers.is_some()
     }
 }

@@ -19,13 +19,13 @@ pub(crate) fn in_reference(reference: &str) -> Option<&str> {
 }
 
 pub(crate) fn sha256(bytes: &[u8]) -> String {
-    format!("sha256:{}", hexadecimal(&Sha256::digest(bytes)))
+    format!("sha256:{}", hex::encode(Sha256::digest(bytes)))
 }
 
 /// Refuses content that does not have the digest that was promised for it.
 pub(crate) fn verify(place: &dyn ToString, bytes: &[u8], promised: &str) -> Result<(), Error> {
     let found = if promised.starts_with("sha512:") {
-        format!("sha512:{}", hexadecimal(&Sha512::digest(bytes)))
+        format!("sha512:{}", hex::encode(Sha512::digest(bytes)))
     } else {
         sha256(bytes)
     };
@@ -34,8 +34,4 @@ pub(crate) fn verify(place: &dyn ToString, bytes: &[u8], promised: &str) -> Resu
     }
     let problem = format!("has the wrong digest: {found} instead of {promised}");
     Err(Error::broken(place, &problem))
-}
-
-fn hexadecimal(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

@@ -114,7 +114,7 @@ pub(crate) struct Followed {
 
 impl Followed {
     /// Reads the values of a release of the chart flux-instance.
-    pub fn of(release: &Release) -> Option<Self> {
+    pub(crate) fn of(release: &Release) -> Option<Self> {
         let sync = &release.values["instance"]["sync"];
         let text = |key: &str| sync[key].as_str().filter(|text| !text.is_empty());
         let kind = text("kind").unwrap_or("GitRepository");
@@ -129,12 +129,12 @@ impl Followed {
     }
 
     /// The Kustomization that the Flux Operator makes.
-    pub fn root(&self) -> ObjectRef {
+    pub(crate) fn root(&self) -> ObjectRef {
         ObjectRef::new("Kustomization", &self.source.namespace, &self.source.name)
     }
 
     /// The source and that Kustomization.
-    pub fn declared(&self) -> Vec<Declared> {
+    pub(crate) fn declared(&self) -> Vec<Declared> {
         let parentless = |object| Declared {
             object,
             parent: None,

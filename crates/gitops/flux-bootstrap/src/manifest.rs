@@ -16,12 +16,12 @@ pub(crate) struct Manifest(pub Value);
 
 impl Manifest {
     /// A Namespace with the labels and annotations of `metadata`.
-    pub fn namespace_of(name: &str, metadata: &Value) -> Self {
+    pub(crate) fn namespace_of(name: &str, metadata: &Value) -> Self {
         Self::core("Namespace", name, metadata)
     }
 
     /// A Secret with these keys and values.
-    pub fn secret_of(namespace: &str, name: &str, entries: &[(&str, &str)]) -> Self {
+    pub(crate) fn secret_of(namespace: &str, name: &str, entries: &[(&str, &str)]) -> Self {
         let mut secret = Self::core("Secret", name, &Value::Null);
         secret.0["metadata"]["namespace"] = namespace.into();
         for (key, text) in entries {
@@ -32,7 +32,7 @@ impl Manifest {
 
     /// A Secret as a file has it, with `stringData` turned into `data`: server-side apply cannot remove a key that
     /// came by the former. The error names a key, never a value.
-    pub fn written_secret(written: &Value, default_namespace: &str) -> Result<Self, String> {
+    pub(crate) fn written_secret(written: &Value, default_namespace: &str) -> Result<Self, String> {
         let metadata = &written["metadata"];
         let name = metadata["name"].as_str().ok_or("the Secret has no name")?;
         let mut secret = Self::core("Secret", name, metadata);
@@ -72,20 +72,20 @@ impl Manifest {
         Self(object)
     }
 
-    pub fn kind(&self) -> &str {
+    pub(crate) fn kind(&self) -> &str {
         self.0["kind"].as_str().unwrap_or_default()
     }
 
-    pub fn name(&self) -> &str {
+    pub(crate) fn name(&self) -> &str {
         self.0["metadata"]["name"].as_str().unwrap_or_default()
     }
 
-    pub fn namespace(&self) -> Option<&str> {
+    pub(crate) fn namespace(&self) -> Option<&str> {
         self.0["metadata"]["namespace"].as_str()
     }
 
     /// `NAMESPACE/NAME`, or the name alone.
-    pub fn full_name(&self) -> String {
+    pub(crate) fn full_name(&self) -> String {
         match self.namespace() {
             Some(namespace) => format!("{namespace}/{}", self.name()),
             None => self.name().to_owned(),
@@ -93,13 +93,13 @@ impl Manifest {
     }
 
     /// A value of a Secret.
-    pub fn text(&self, key: &str) -> Option<String> {
+    pub(crate) fn text(&self, key: &str) -> Option<String> {
         let bytes = BASE64_STANDARD.decode(self.0["data"][key].as_str()?).ok()?;
         String::from_utf8(bytes).ok()
     }
 
     /// The values of a Secret, without those that are public by their nature.
-    pub fn confidential(&self) -> Vec<String> {
+    pub(crate) fn confidential(&self) -> Vec<String> {
         let keys = entries(&self.0["data"]).map(|(key, _)| key.as_str());
         let keys = keys.filter(|key| !matches!(*key, "known_hosts" | "identity.pub" | "username"));
         keys.filter_map(|key| self.text(key)).collect()
@@ -107,7 +107,7 @@ impl Manifest {
 
     /// The fields that applying would change in a Namespace or Secret. None in one that Flux applies, since the
     /// remote may be ahead of the folder; but Flux cannot mend the keys with which it reads the repository.
-    pub fn differences(&self, live: &Value) -> Vec<String> {
+    pub(crate) fn differences(&self, live: &Value) -> Vec<String> {
         let is_key = |key: &str| {
             key.ends_with(".agekey") || matches!(key, "identity" | "password" | "bearerToken")
         };

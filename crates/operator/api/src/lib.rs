@@ -20,6 +20,11 @@
 //! - [`operator`]: the operator's liveness, derived from its Lease
 //! - [`crds`]: all CustomResourceDefinitions
 
+#![allow(
+    unreachable_pub,
+    reason = "`KubeSchema` derives a private copy of each public struct"
+)]
+
 pub mod comparison;
 pub mod condition;
 pub mod crds;

@@ -189,11 +189,7 @@ impl Repository {
             while let count @ 1.. = file.read(&mut buffer)? {
                 hash.update(&buffer[..count]);
             }
-            Ok(hash
-                .finalize()
-                .iter()
-                .map(|it| format!("{it:02x}"))
-                .collect())
+            Ok(hex::encode(hash.finalize()))
         })
         .await
     }

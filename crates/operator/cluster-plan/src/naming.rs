@@ -42,7 +42,7 @@ pub fn join(cluster: &str, machine: &str, attempt: u32) -> String {
 
 /// Name of the MachineOperation that restarts or repairs a machine. `occasion` differs from one to the next.
 pub(crate) fn operation(cluster: &str, verb: &str, machine: &str, occasion: &str) -> String {
-    let hash = &hex(&Sha256::digest(occasion))[..6];
+    let hash = &hex::encode(Sha256::digest(occasion))[..6];
     shorten(format!("{cluster}-{verb}-{machine}-{hash}"), MAX_NAME)
 }
 
@@ -88,7 +88,7 @@ fn shorten(text: String, max: usize) -> String {
     if text.len() <= max {
         return text;
     }
-    let hash = &hex(&Sha256::digest(&text))[..10];
+    let hash = &hex::encode(Sha256::digest(&text))[..10];
     let mut end = max - hash.len() - 1;
     while !text.is_char_boundary(end) {
         end -= 1;
@@ -99,16 +99,12 @@ fn shorten(text: String, max: usize) -> String {
 
 /// `sha256:` and the hash of `text`.
 pub fn content_hash(text: &str) -> String {
-    format!("sha256:{}", hex(&Sha256::digest(text)))
+    format!("sha256:{}", hex::encode(Sha256::digest(text)))
 }
 
 /// Derives an incarnation from something that identifies a cluster, such as its CA.
 pub fn incarnation(identity: &[u8]) -> String {
-    hex(&Sha256::digest(identity)[..4])
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&Sha256::digest(identity)[..4])
 }
 
 /// Shortens a commit ID to seven digits. Other references are returned unchanged.

@@ -14,7 +14,7 @@ use crate::triggers::GuardedConfiguration;
 
 /// Whether `cluster` owns an object. Compares UIDs, so an earlier cluster of the same name does not
 /// count.
-pub fn is_owned_by(metadata: &ObjectMeta, cluster: &KubernetesCluster) -> bool {
+pub(crate) fn is_owned_by(metadata: &ObjectMeta, cluster: &KubernetesCluster) -> bool {
     let uid = cluster.metadata.uid.as_deref();
     owners(metadata).any(|owner| Some(owner) == uid)
 }

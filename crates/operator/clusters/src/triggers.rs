@@ -32,7 +32,7 @@ pub(crate) type GuardedCluster = DeserializeGuard<KubernetesCluster>;
 pub(crate) type GuardedMachine = DeserializeGuard<Machine>;
 
 /// A NixosConfiguration, or the error from deserializing it.
-pub type GuardedConfiguration = DeserializeGuard<NixosConfiguration>;
+pub(crate) type GuardedConfiguration = DeserializeGuard<NixosConfiguration>;
 
 /// Returns the clusters whose `status.appliedMachines` contains the Machine that an operation targets.
 pub(crate) fn clusters_of_operation(

@@ -14,7 +14,7 @@ impl TokenId {
             .strip_prefix("K10")
             .and_then(|it| it.split_once("::")?.1.split_once(':'));
         let hash = Sha256::digest(full.map_or(token, |it| it.1));
-        Self(hash[..6].iter().map(|it| format!("{it:02x}")).collect())
+        Self(hex::encode(&hash[..6]))
     }
 
     /// Twelve hexadecimal digits.

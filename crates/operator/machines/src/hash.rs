@@ -2,15 +2,6 @@
 
 use sha2::{Digest, Sha256};
 
-/// Formats bytes as lower-case hexadecimal digits.
-pub(crate) fn hexadecimal(bytes: &[u8]) -> String {
-    use std::fmt::Write;
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
-}
-
 /// Hashes a sequence of fields. Each field is prefixed with its length, so that different sequences
 /// never feed the same bytes to the hash function.
 #[derive(Default)]
@@ -27,7 +18,7 @@ impl FieldHash {
 
     /// Returns the hash as `sha256:` followed by 64 hexadecimal digits.
     pub(crate) fn finish(self) -> String {
-        format!("sha256:{}", hexadecimal(&self.0.finalize()))
+        format!("sha256:{}", hex::encode(self.0.finalize()))
     }
 }
 

@@ -184,11 +184,7 @@ fn signature(key: &str, body: &str) -> String {
         &hmac::Key::new(hmac::HMAC_SHA256, key.as_bytes()),
         body.as_bytes(),
     );
-    tag.as_ref()
-        .iter()
-        .fold("sha256=".to_owned(), |text, byte| {
-            format!("{text}{byte:02x}")
-        })
+    format!("sha256={}", hex::encode(tag))
 }
 
 #[cfg(test)]

@@ -2,8 +2,6 @@
 //!
 //! `http-auth` parses them. Its own client would add second copies of the crates for hashes and random numbers.
 
-use std::fmt::Write;
-
 use http_auth::{ChallengeParser, ChallengeRef};
 use md5::Md5;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
@@ -17,12 +15,7 @@ pub(crate) struct Challenge<'a> {
 }
 
 fn hexadecimal<D: Digest>(text: &str) -> String {
-    D::digest(text)
-        .iter()
-        .fold(String::new(), |mut digits, byte| {
-            let _ = write!(digits, "{byte:02x}");
-            digits
-        })
+    hex::encode(D::digest(text))
 }
 
 fn field(challenge: &ChallengeRef<'_>, name: &str) -> Option<String> {

@@ -39,9 +39,7 @@ impl Pin {
 }
 
 pub(crate) fn sha256(data: impl AsRef<[u8]>) -> String {
-    Sha256::digest(data)
-        .iter()
-        .fold(String::new(), |text, byte| format!("{text}{byte:02x}"))
+    hex::encode(Sha256::digest(data))
 }
 
 impl ServerCertVerifier for Pin {

@@ -2,8 +2,6 @@
 //!
 //! The payload is authenticated but never parsed: a request only makes the controller read the repository.
 
-use std::fmt::Write;
-
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -127,7 +125,7 @@ impl<'a> Proof<'a> {
         }
         let (presented, expected) = match self {
             Self::Token(token) => (token, secret.to_owned()),
-            Self::Signature(signature) => (signature, hex(digest.sign().as_ref())),
+            Self::Signature(signature) => (signature, hex::encode(digest.sign().as_ref())),
         };
         // `verify` compares in constant time, and hashing both sides also hides their lengths.
         Ok(hmac::verify(
@@ -137,13 +135,6 @@ impl<'a> Proof<'a> {
         )
         .is_ok())
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
 }
 
 #[cfg(test)]

@@ -121,8 +121,7 @@ impl fmt::Debug for Schematic {
 
 /// The SHA-256 of a text, in hexadecimal.
 pub(crate) fn sha256(text: &str) -> String {
-    let hash = Sha256::digest(text);
-    hash.iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha256::digest(text))
 }
 
 fn arranged(node: &Node, expected: &Type, path: &str) -> Result<Node, Error> {

@@ -13,13 +13,13 @@ use tokio::task::block_in_place;
 use crate::clusters::recovery::cluster::Cluster;
 use crate::clusters::services::Services;
 
-pub const PROGRAMS: [(&str, &str); 3] = [
+pub(crate) const PROGRAMS: [(&str, &str); 3] = [
     ("ipmi_sim", "openipmi"),
     ("ipmitool", "ipmitool"),
     ("sushy-emulator", "sushy-tools from PyPI"),
 ];
-pub const UUID: &str = "00112233-4455-6677-8899-aabbccddeeff";
-pub const PASSWORD: &str = "open-sesame";
+pub(crate) const UUID: &str = "00112233-4455-6677-8899-aabbccddeeff";
+pub(crate) const PASSWORD: &str = "open-sesame";
 const SUSHY: &str = "https://127.0.0.1:8000";
 const PASSWORD_HASH: &str = "$2b$04$HXFU8E4gSha/CeLN6vfAh.L8fY4XAl8KbaunCgL78vZ3Vk8MXIKBe";
 
@@ -28,7 +28,7 @@ const CHASSIS: &str = r#"#!/bin/sh
 if [ "$1" = get ]; then echo "$2:$(cat "$2")"; else printf %s "$3" >new && mv new "$2"; fi
 "#;
 
-pub struct Bmc {
+pub(crate) struct Bmc {
     pub process: Process,
     /// The Machine's `spec.power`.
     pub spec: Value,
@@ -39,7 +39,7 @@ pub struct Bmc {
 }
 
 impl Bmc {
-    pub fn ipmi(cluster: &Cluster<'_>) -> Result<Self> {
+    pub(crate) fn ipmi(cluster: &Cluster<'_>) -> Result<Self> {
         let services = Services::new(cluster.lab)?;
         let (path, guid) = (services.path(), UUID.replace('-', ""));
         let settings = [
@@ -63,7 +63,7 @@ impl Bmc {
         )
     }
 
-    pub async fn redfish(cluster: &Cluster<'_>) -> Result<Self> {
+    pub(crate) async fn redfish(cluster: &Cluster<'_>) -> Result<Self> {
         let services = Services::new(cluster.lab)?;
         let system = json!({"uuid": UUID, "name": "host", "power_state": "On", "nics": []});
         let files = "SUSHY_EMULATOR_AUTH_FILE='users'\nSUSHY_EMULATOR_STATE_DIR='state'";
@@ -94,7 +94,7 @@ impl Bmc {
     }
 
     /// Restarts the Redfish server with another certificate.
-    pub async fn renew_certificate(self) -> Result<Self> {
+    pub(crate) async fn renew_certificate(self) -> Result<Self> {
         drop(self.process);
         Ok(Self {
             process: start_sushy(&self.services).await?,
@@ -103,7 +103,7 @@ impl Bmc {
     }
 
     /// Returns whether the BMC has switched the power on, and its boot device.
-    pub fn state(&self) -> Result<(bool, String)> {
+    pub(crate) fn state(&self) -> Result<(bool, String)> {
         if self.spec["redfish"].is_null() {
             let read =
                 |name| fs::read_to_string(self.services.path().join(name)).unwrap_or_default();
@@ -122,7 +122,7 @@ impl Bmc {
     }
 
     /// Declares this BMC for a machine, and waits until NICO has reached it.
-    pub async fn attach(&self, cluster: &Cluster<'_>, name: &str) -> Result<()> {
+    pub(crate) async fn attach(&self, cluster: &Cluster<'_>, name: &str) -> Result<()> {
         set_password(cluster, PASSWORD).await?;
         cluster
             .patch_machine(name, json!({"spec": {"power": self.spec}}))
@@ -157,7 +157,7 @@ impl Bmc {
     }
 
     /// Runs `nico` while the BMC controls the host. Like a real one, it notices a shutdown.
-    pub async fn run(
+    pub(crate) async fn run(
         &mut self,
         cluster: &mut Cluster<'_>,
         name: &str,
@@ -177,7 +177,7 @@ impl Bmc {
     }
 
     /// Waits until NICO has switched the host on or off.
-    pub async fn wait_for_power(
+    pub(crate) async fn wait_for_power(
         &mut self,
         cluster: &mut Cluster<'_>,
         name: &str,
@@ -193,7 +193,7 @@ impl Bmc {
     }
 }
 
-pub async fn set_password(cluster: &Cluster<'_>, password: &str) -> Result<()> {
+pub(crate) async fn set_password(cluster: &Cluster<'_>, password: &str) -> Result<()> {
     let data = json!({"username": "admin", "password": format!("{password}\n")});
     let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "bmc"}, "stringData": data});
     cluster.lab.apply(&secret.to_string()).await.map(drop)

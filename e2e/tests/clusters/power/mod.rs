@@ -1,6 +1,6 @@
 //! Power control with `sushy-emulator` and `ipmi_sim`, and the repairs that use it.
 
-pub mod bmc;
+pub(super) mod bmc;
 mod remediation;
 mod stops;
 

@@ -17,7 +17,7 @@ use super::cluster::{Cluster, RESTORE};
 
 const SEAWEEDFS: &str = include_str!("../../../../crates/operator/backups/tests/seaweedfs.sh");
 
-pub async fn good_backups(cluster: &Cluster<'_>) -> Result<Vec<EtcdBackup>> {
+pub(crate) async fn good_backups(cluster: &Cluster<'_>) -> Result<Vec<EtcdBackup>> {
     let api: Api<EtcdBackup> = Api::default_namespaced(cluster.lab.client.clone());
     let mut all = api.list(&ListParams::default()).await?.items;
     all.retain(EtcdBackup::is_good);
@@ -26,7 +26,7 @@ pub async fn good_backups(cluster: &Cluster<'_>) -> Result<Vec<EtcdBackup>> {
 }
 
 /// Writes the ConfigMap `NAME`, takes a backup, and writes `NAME-later`. Returns the backup's file.
-pub async fn back_up(cluster: &Cluster<'_>, name: &str) -> Result<String> {
+pub(crate) async fn back_up(cluster: &Cluster<'_>, name: &str) -> Result<String> {
     cluster
         .wait_for("the first backup", async |it| {
             it.last_backup.clone().context("none")
@@ -52,7 +52,7 @@ pub async fn back_up(cluster: &Cluster<'_>, name: &str) -> Result<String> {
 }
 
 /// The EtcdBackups are lost too, so that the restore relies on the bucket alone.
-pub async fn restore_from_s3(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(crate) async fn restore_from_s3(cluster: &mut Cluster<'_>) -> Result<()> {
     let secret = |key: &str| {
         let data = json!({"AWS_ACCESS_KEY_ID": "nico", "AWS_SECRET_ACCESS_KEY": key});
         json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s3"}, "stringData": data}).to_string()
@@ -110,7 +110,7 @@ fn start_seaweedfs(cluster: &Cluster<'_>) -> Result<Child> {
         .spawn()?)
 }
 
-pub async fn refuse_bad_backups(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(crate) async fn refuse_bad_backups(cluster: &mut Cluster<'_>) -> Result<()> {
     let file = back_up(cluster, "untouched").await?;
     let whole = fs::read(&file)?;
     fs::write(&file, &whole[..whole.len() - 1])?;
@@ -156,7 +156,7 @@ pub async fn refuse_bad_backups(cluster: &mut Cluster<'_>) -> Result<()> {
     cluster.expect("untouched-later", "nothing").await
 }
 
-pub async fn back_up_before_an_upgrade(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(crate) async fn back_up_before_an_upgrade(cluster: &mut Cluster<'_>) -> Result<()> {
     back_up(cluster, "old-version").await?;
     let old = good_backups(cluster)
         .await?
@@ -188,7 +188,7 @@ pub async fn back_up_before_an_upgrade(cluster: &mut Cluster<'_>) -> Result<()> 
 }
 
 /// An upgrade whose backup fails waits until a user approves it with `--skip-backup`.
-pub async fn upgrade_without_a_backup(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(crate) async fn upgrade_without_a_backup(cluster: &mut Cluster<'_>) -> Result<()> {
     let missing_key = json!({"backup": {"keyRef": {"name": "missing"}}});
     cluster.patch(missing_key).await?;
     set_version(
@@ -218,7 +218,7 @@ pub async fn upgrade_without_a_backup(cluster: &mut Cluster<'_>) -> Result<()> {
     cluster.settle("upgraded without a backup").await
 }
 
-pub async fn back_up_two_gigabytes(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(crate) async fn back_up_two_gigabytes(cluster: &mut Cluster<'_>) -> Result<()> {
     // A defragmentation would shrink the file before the backup.
     cluster.patch(json!({"defragmentEtcd": false})).await?;
     // etcd's default quota is 2 GiB, and its file grows faster than its values.

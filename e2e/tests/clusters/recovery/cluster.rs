@@ -20,7 +20,7 @@ use tokio::task::block_in_place;
 
 use crate::clusters::least_privilege::{NAMESPACE, RBAC};
 
-pub const RESTORE: [&str; 4] = ["etcd", "restore", "home", "--yes"];
+pub(crate) const RESTORE: [&str; 4] = ["etcd", "restore", "home", "--yes"];
 
 const TIMEOUT: Duration = Duration::from_secs(480);
 
@@ -34,7 +34,7 @@ const ENVIRONMENT: &[(&str, &str)] = &[
 const OLD_KUBECONFIG: &str = "old.kubeconfig";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
+pub(crate) enum Kind {
     Kubeadm,
     /// One control plane node, whose etcd has a small quota.
     SmallKubeadm,
@@ -47,7 +47,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    pub fn distribution(self) -> Option<Distribution> {
+    pub(crate) fn distribution(self) -> Option<Distribution> {
         match self {
             Self::Kubeadm | Self::SmallKubeadm => None,
             Self::Three(distribution) => Some(distribution),
@@ -57,13 +57,13 @@ impl Kind {
     }
 
     /// Whether a real release takes the place of a simulation.
-    pub fn is_release(self) -> bool {
+    pub(crate) fn is_release(self) -> bool {
         self.distribution()
             .is_some_and(|it| real::binary(it, "").is_some())
     }
 }
 
-pub struct Cluster<'a> {
+pub(crate) struct Cluster<'a> {
     pub lab: &'a mut Lab,
     pub kind: Kind,
     pub control_plane: Vec<&'static str>,
@@ -73,7 +73,7 @@ pub struct Cluster<'a> {
 
 impl Cluster<'_> {
     /// Forms a cluster, and runs a scenario on it.
-    pub async fn run(
+    pub(crate) async fn run(
         kind: Kind,
         workers: &'static [&'static str],
         scenario: impl AsyncFnOnce(&mut Cluster<'_>) -> Result<()>,
@@ -151,7 +151,7 @@ impl Cluster<'_> {
         .await
     }
 
-    pub async fn add_machines(&mut self, hosts: &[(&str, u8)]) -> Result<()> {
+    pub(crate) async fn add_machines(&mut self, hosts: &[(&str, u8)]) -> Result<()> {
         block_in_place(|| self.lab.stack.sandbox_mut().add_hosts(hosts))?;
         for (name, _) in hosts {
             let machine = json!({
@@ -163,7 +163,7 @@ impl Cluster<'_> {
         Ok(())
     }
 
-    pub async fn apply(&self) -> Result<()> {
+    pub(crate) async fn apply(&self) -> Result<()> {
         let sandbox = self.lab.stack.sandbox();
         let mut cluster = json!({
             "apiVersion": "nico.homystack.com/v1alpha1", "kind": "KubernetesCluster", "metadata": {"name": "home"},
@@ -180,7 +180,7 @@ impl Cluster<'_> {
         self.lab.apply(&cluster.to_string()).await.map(drop)
     }
 
-    pub async fn patch(&self, spec: Value) -> Result<()> {
+    pub(crate) async fn patch(&self, spec: Value) -> Result<()> {
         let patch = format!("--patch={}", json!({"spec": spec}));
         self.lab
             .kubectl(&["patch", "kubernetescluster/home", "--type=merge", &patch])
@@ -188,7 +188,7 @@ impl Cluster<'_> {
             .map(drop)
     }
 
-    pub async fn patch_machine(&self, name: &str, patch: Value) -> Result<()> {
+    pub(crate) async fn patch_machine(&self, name: &str, patch: Value) -> Result<()> {
         self.lab
             .kubectl(&[
                 "patch",
@@ -202,19 +202,19 @@ impl Cluster<'_> {
     }
 
     /// Rolls out a commit that inserts `text` into a file of the flake.
-    pub async fn push(&self, file: &str, after: &str, text: &str) -> Result<()> {
+    pub(crate) async fn push(&self, file: &str, after: &str, text: &str) -> Result<()> {
         let commit = insert(self.lab.stack.sandbox().repository(), file, after, text)?;
         self.patch(json!({"ref": commit})).await
     }
 
     /// Rolls out a commit that replaces a text in a file of the flake.
-    pub async fn edit(&self, file: &str, old: &str, new: &str) -> Result<()> {
+    pub(crate) async fn edit(&self, file: &str, old: &str, new: &str) -> Result<()> {
         let commit = replace(self.lab.stack.sandbox().repository(), file, old, new)?;
         self.patch(json!({"ref": commit})).await
     }
 
     /// Restarts Kubernetes on every node.
-    pub async fn restart(&self) -> Result<()> {
+    pub(crate) async fn restart(&self) -> Result<()> {
         self.nico(&["restart", "home", "--yes"]).await?;
         self.wait_for("the restart", async |it| {
             ensure!(
@@ -228,14 +228,14 @@ impl Cluster<'_> {
         self.settle("restarted").await
     }
 
-    pub fn say(&self, event: &str) {
+    pub(crate) fn say(&self, event: &str) {
         say(&format!(
             "{:4} s  {event}",
             self.started.elapsed().as_secs()
         ));
     }
 
-    pub fn host(&mut self, name: &str) -> Result<&mut Host> {
+    pub(crate) fn host(&mut self, name: &str) -> Result<&mut Host> {
         self.lab
             .stack
             .sandbox_mut()
@@ -244,7 +244,7 @@ impl Cluster<'_> {
     }
 
     /// The output of a shell command that succeeds on a host.
-    pub fn on(&self, name: &str, command: &str) -> Result<String> {
+    pub(crate) fn on(&self, name: &str, command: &str) -> Result<String> {
         let host = self
             .lab
             .stack
@@ -261,7 +261,7 @@ impl Cluster<'_> {
     }
 
     /// Starts `nico`, and returns a future of its output, which is also shown. The error has both streams.
-    pub fn nico(&self, arguments: &[&str]) -> impl Future<Output = Result<String>> + use<> {
+    pub(crate) fn nico(&self, arguments: &[&str]) -> impl Future<Output = Result<String>> + use<> {
         let started = nico_binary().and_then(|binary| {
             let mut command = Command::new(binary);
             command
@@ -287,7 +287,7 @@ impl Cluster<'_> {
         }
     }
 
-    pub async fn is_refused(&self, arguments: &[&str], expected: &str) -> Result<()> {
+    pub(crate) async fn is_refused(&self, arguments: &[&str], expected: &str) -> Result<()> {
         let error = self.nico(arguments).await.err();
         let error = error.context("the command has succeeded")?;
         ensure!(error.to_string().contains(expected), "{error}");
@@ -295,7 +295,7 @@ impl Cluster<'_> {
     }
 
     /// Asks the API server on a host, with the old kubeconfig.
-    pub async fn kubectl(&self, host: &str, arguments: &str) -> Result<String> {
+    pub(crate) async fn kubectl(&self, host: &str, arguments: &str) -> Result<String> {
         let address = self
             .lab
             .stack
@@ -308,20 +308,20 @@ impl Cluster<'_> {
         self.lab.kubectl(&Vec::from_iter(line.split(' '))).await
     }
 
-    pub async fn write(&self, host: &str, name: &str) -> Result<()> {
+    pub(crate) async fn write(&self, host: &str, name: &str) -> Result<()> {
         self.kubectl(host, &format!("create configmap {name}"))
             .await
             .map(drop)
     }
 
-    pub async fn has(&self, host: &str, name: &str) -> Result<bool> {
+    pub(crate) async fn has(&self, host: &str, name: &str) -> Result<bool> {
         let found = self
             .kubectl(host, &format!("get configmap {name} --ignore-not-found"))
             .await?;
         Ok(found.contains(name))
     }
 
-    pub async fn wait_for<T>(
+    pub(crate) async fn wait_for<T>(
         &self,
         what: &str,
         look: impl AsyncFn(&KubernetesClusterStatus) -> Result<T>,
@@ -344,7 +344,7 @@ impl Cluster<'_> {
         found.map_err(|last| anyhow!("waited for {what}: {last:?}"))
     }
 
-    pub async fn wait_for_phase(&self, phase: Phase) -> Result<()> {
+    pub(crate) async fn wait_for_phase(&self, phase: Phase) -> Result<()> {
         self.wait_for("a phase", async |it| {
             ensure!(it.phase == Some(phase), "{:?}", it.conditions);
             Ok(())
@@ -353,7 +353,7 @@ impl Cluster<'_> {
     }
 
     /// Waits until the first notice of `nico status` has this text.
-    pub async fn wait_for_notice(&self, text: &str) -> Result<()> {
+    pub(crate) async fn wait_for_notice(&self, text: &str) -> Result<()> {
         self.wait_for(text, async |_| {
             let status: Value = self
                 .lab
@@ -368,7 +368,7 @@ impl Cluster<'_> {
         .await
     }
 
-    pub async fn wait_for_members(&self) -> Result<()> {
+    pub(crate) async fn wait_for_members(&self) -> Result<()> {
         self.wait_for("all members", async |it| self.has_all_members(it).await)
             .await
     }
@@ -396,7 +396,7 @@ impl Cluster<'_> {
     }
 
     /// Waits until every machine is ready, and etcd has all its members.
-    pub async fn settle(&self, event: &str) -> Result<()> {
+    pub(crate) async fn settle(&self, event: &str) -> Result<()> {
         self.wait_for(event, async |status| {
             let is_ready = condition::is_true(&status.conditions, READY)
                 && !condition::is_true(&status.conditions, ROLLING_OUT);
@@ -409,7 +409,7 @@ impl Cluster<'_> {
     }
 
     /// Checks through every control plane node that one ConfigMap exists, and another does not.
-    pub async fn expect(&self, present: &str, absent: &str) -> Result<()> {
+    pub(crate) async fn expect(&self, present: &str, absent: &str) -> Result<()> {
         for host in &self.control_plane {
             let found = self
                 .wait_for(host, async |_| {

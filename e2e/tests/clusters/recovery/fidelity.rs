@@ -25,14 +25,14 @@ const EXCEPTIONS: &[&str] = &[
     "ConfigMap kube-system/kubeadm-config",
 ];
 
-pub type Objects = BTreeMap<String, Value>;
+pub(super) type Objects = BTreeMap<String, Value>;
 
 fn runs_pods(cluster: &Cluster<'_>) -> bool {
     cluster.kind == Kind::Kubeadm || cluster.kind.is_release()
 }
 
 /// Changes a cluster as its users do.
-pub async fn customize(cluster: &Cluster<'_>) -> Result<()> {
+pub(super) async fn customize(cluster: &Cluster<'_>) -> Result<()> {
     let mut commands = vec![
         "label nodes --all --overwrite topology.kubernetes.io/zone=rack-a",
         "annotate nodes --all --overwrite example.com/owner=storage",
@@ -65,7 +65,7 @@ pub async fn customize(cluster: &Cluster<'_>) -> Result<()> {
 }
 
 /// Reads every object of every kind, without its status.
-pub async fn objects(cluster: &Cluster<'_>) -> Result<Objects> {
+pub(super) async fn objects(cluster: &Cluster<'_>) -> Result<Objects> {
     let host = cluster.control_plane[0];
     let kinds = cluster
         .kubectl(host, "api-resources --verbs=list,watch --output=name")
@@ -116,7 +116,11 @@ pub async fn objects(cluster: &Cluster<'_>) -> Result<Objects> {
 }
 
 /// `changed` names the objects that may differ, and the nodes whose Pods may.
-pub async fn expect(cluster: &Cluster<'_>, before: &Objects, changed: &[&str]) -> Result<()> {
+pub(super) async fn expect(
+    cluster: &Cluster<'_>,
+    before: &Objects,
+    changed: &[&str],
+) -> Result<()> {
     let is_excused = |it: &Value| {
         ["/metadata/name", "/spec/nodeName"]
             .iter()

@@ -10,7 +10,7 @@ use super::cluster::{Cluster, RESTORE};
 use super::{fidelity, lost_disk};
 
 /// The encryption of `nico init`, a flag that a shell would take for a redirection, and one that names cp-01 as `services.k3s.serverAddr` does.
-pub const FLAGS: &str = r#"{ role, node }:
+pub(crate) const FLAGS: &str = r#"{ role, node }:
 [ "--kubelet-arg=eviction-hard=memory.available<500Mi" ]
 ++ (if role == "server" then [ "--secrets-encryption" ] else [ ])
 ++ (if node.name == "cp-02" then [ "--server https://${builtins.head (builtins.match "(.*)12" node.ip)}11:6443" ] else [ ])
@@ -19,7 +19,7 @@ pub const FLAGS: &str = r#"{ role, node }:
 const CONTAINER: &str = "pgrep --full '^sleep (infinity|2147483647)'";
 
 /// The backup is taken while only one server has the new token. The worker is unreachable during the restore.
-pub async fn restore_a_backup_from_a_rotation(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(crate) async fn restore_a_backup_from_a_rotation(cluster: &mut Cluster<'_>) -> Result<()> {
     cluster.nico(&["rotate-token", "home", "--yes"]).await?;
     back_up(cluster, "in-a-rotation").await?;
     cluster.settle("the token is rotated").await?;
@@ -50,7 +50,7 @@ pub async fn restore_a_backup_from_a_rotation(cluster: &mut Cluster<'_>) -> Resu
 }
 
 /// The server's first activation with the new token fails for another reason, and is rolled back.
-pub async fn undo_a_rotation(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(crate) async fn undo_a_rotation(cluster: &mut Cluster<'_>) -> Result<()> {
     let token = |cluster: &Cluster<'_>| cluster.on("cp-01", "cat /var/lib/nio/files/join-token");
     let old = token(cluster)?;
     lost_disk::prepare(cluster, "old-token").await?;
@@ -132,7 +132,7 @@ async fn await_rotation(cluster: &mut Cluster<'_>) -> Result<()> {
 }
 
 /// The new token is not yet in the Secret when a server restarts.
-pub async fn restart_with_the_old_token(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(crate) async fn restart_with_the_old_token(cluster: &mut Cluster<'_>) -> Result<()> {
     let directory = tempfile::tempdir()?;
     let file = directory.path().join("token");
     let option = format!("--token-file={}", file.display());
@@ -168,7 +168,7 @@ pub async fn restart_with_the_old_token(cluster: &mut Cluster<'_>) -> Result<()>
 }
 
 /// A token in the Nix store is replaced by a mount, until the next system has the right one.
-pub async fn undo_a_rotation_in_the_store(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(crate) async fn undo_a_rotation_in_the_store(cluster: &mut Cluster<'_>) -> Result<()> {
     let verify = "! grep join-token /proc/self/mountinfo && nix-store --verify --check-contents";
     cluster
         .patch(json!({"unsafeSecretsInNixStore": ["join-token"]}))
@@ -194,7 +194,7 @@ pub async fn undo_a_rotation_in_the_store(cluster: &mut Cluster<'_>) -> Result<(
 }
 
 /// The reset works, but k3s crashes at each ordinary start.
-pub async fn end_a_crash_loop(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(crate) async fn end_a_crash_loop(cluster: &mut Cluster<'_>) -> Result<()> {
     back_up(cluster, "crashed").await?;
     let directory = "/run/systemd/system/k3s.service.d";
     let crash = r#"/bin/sh -c "! grep -qs ready /var/lib/kubelet/nico-restore/stage || ! echo panic: unknown remote peer""#;
@@ -211,7 +211,7 @@ pub async fn end_a_crash_loop(cluster: &mut Cluster<'_>) -> Result<()> {
 }
 
 /// A firewall that rejects looks like a Pod that refuses. Flannel needs UDP 8472.
-pub async fn break_the_pod_network(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(crate) async fn break_the_pod_network(cluster: &mut Cluster<'_>) -> Result<()> {
     cluster
         .patch(json!({"rollout": {"nodeReadyTimeout": "25s"}}))
         .await?;
@@ -252,7 +252,7 @@ pub async fn break_the_pod_network(cluster: &mut Cluster<'_>) -> Result<()> {
 }
 
 /// The Git server goes down in the middle of a removal, and the operator loses its copy of the repository.
-pub async fn remove_without_git(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(crate) async fn remove_without_git(cluster: &mut Cluster<'_>) -> Result<()> {
     let closed = json!({"timeZone": "UTC", "windows": [{"start": hour(6), "end": hour(7)}]});
     cluster
         .patch(json!({"dataPlane": {"machines": []}, "rollout": {"maintenance": closed}}))

@@ -16,7 +16,7 @@ const ETCDCTL: &str =
     "cd /etc/kubernetes/pki/etcd && etcdctl --cacert ca.crt --cert peer.crt --key peer.key";
 
 /// The rollout stays stopped throughout. The new worker gets another Pod range in the restored cluster.
-pub async fn restore_after_a_failed_rollout(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(super) async fn restore_after_a_failed_rollout(cluster: &mut Cluster<'_>) -> Result<()> {
     fidelity::customize(cluster).await?;
     back_up(cluster, "customized").await?;
     let mut before = fidelity::objects(cluster).await?;
@@ -63,7 +63,7 @@ pub async fn restore_after_a_failed_rollout(cluster: &mut Cluster<'_>) -> Result
 }
 
 /// The flake has a small quota.
-pub async fn fill_etcd(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(super) async fn fill_etcd(cluster: &mut Cluster<'_>) -> Result<()> {
     cluster.patch(json!({"defragmentEtcd": false})).await?;
     fill(cluster).await?;
     cluster.nico(&["etcd", "backup", "home"]).await?;

@@ -14,7 +14,7 @@ const KEY: &str = "owner";
 
 /// Takes the backup `name`, which the owner's key opens. It has three personal kubeconfigs, of which one is revoked
 /// afterwards, and one is replaced.
-pub async fn prepare(cluster: &Cluster<'_>, name: &str) -> Result<()> {
+pub(super) async fn prepare(cluster: &Cluster<'_>, name: &str) -> Result<()> {
     let key = cluster.lab.kubectl.directory().join(KEY);
     output(
         Command::new("ssh-keygen")
@@ -57,7 +57,7 @@ pub async fn prepare(cluster: &Cluster<'_>, name: &str) -> Result<()> {
 }
 
 /// Damages the first node's copy of the last backup, which NICO has to replace during `step`.
-pub async fn replaces_a_damaged_copy(
+pub(super) async fn replaces_a_damaged_copy(
     cluster: &Cluster<'_>,
     step: impl Future<Output = Result<String>>,
 ) -> Result<()> {
@@ -80,7 +80,7 @@ pub async fn replaces_a_damaged_copy(
 }
 
 /// Deletes the operator's backups, their objects and their key, and restores the last one. Returns the command's output.
-pub async fn restore(cluster: &Cluster<'_>) -> Result<String> {
+pub(super) async fn restore(cluster: &Cluster<'_>) -> Result<String> {
     let last = good_backups(cluster).await?.pop().context("no backup")?;
     let name = last.metadata.name.clone().context("no name")?;
     fs::remove_dir_all(

@@ -1,12 +1,12 @@
 //! Backups, restores and the recovery from a lost quorum, on real kubeadm and on the other distributions.
 
-pub mod backups;
-pub mod cluster;
+pub(super) mod backups;
+pub(super) mod cluster;
 mod fidelity;
-pub mod k3s;
+pub(super) mod k3s;
 mod kubeadm;
 mod lost_disk;
-pub mod steps;
+pub(super) mod steps;
 
 use anyhow::Result;
 use nico_e2e::skipped_without;

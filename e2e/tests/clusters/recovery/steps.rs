@@ -21,7 +21,7 @@ use crate::clusters::bring_up::BY_HAND;
 
 /// The survivor is the one node that no other names as its join target. The lost ones return together, so that they
 /// would have a quorum of their own. With k3s, cp-02 returns first, and a flag of it names cp-01.
-pub async fn recover(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(crate) async fn recover(cluster: &mut Cluster<'_>) -> Result<()> {
     fidelity::customize(cluster).await?;
     let before = fidelity::objects(cluster).await?;
     cluster.write("cp-01", "before-the-loss").await?;
@@ -73,7 +73,7 @@ pub async fn recover(cluster: &mut Cluster<'_>) -> Result<()> {
     fidelity::expect(cluster, &before, &["after-the-loss"]).await
 }
 
-pub async fn restore_onto_empty_hosts(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(crate) async fn restore_onto_empty_hosts(cluster: &mut Cluster<'_>) -> Result<()> {
     back_up(cluster, "on-empty-hosts").await?;
     let before = fidelity::objects(cluster).await?;
     replace_disks(cluster)?;
@@ -92,7 +92,7 @@ pub async fn restore_onto_empty_hosts(cluster: &mut Cluster<'_>) -> Result<()> {
 }
 
 /// The host's system has an init that cannot switch to the cluster's.
-pub async fn restore_after_a_reboot(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(crate) async fn restore_after_a_reboot(cluster: &mut Cluster<'_>) -> Result<()> {
     back_up(cluster, "rebooted").await?;
     block_in_place(|| anyhow::Ok(cluster.host("cp-01")?.replace_disk()?))?;
     block_in_place(|| anyhow::Ok(cluster.host("cp-01")?.power_on()?))?;
@@ -124,7 +124,7 @@ pub async fn restore_after_a_reboot(cluster: &mut Cluster<'_>) -> Result<()> {
 }
 
 /// The operator is killed while the first node gets its data.
-pub async fn restore_onto_new_machines(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(crate) async fn restore_onto_new_machines(cluster: &mut Cluster<'_>) -> Result<()> {
     cluster
         .kubectl(
             cluster.control_plane[0],
@@ -171,7 +171,7 @@ pub async fn restore_onto_new_machines(cluster: &mut Cluster<'_>) -> Result<()> 
 }
 
 /// The cluster that is created again has another CA and another token.
-pub async fn restore_a_deleted_cluster(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(crate) async fn restore_a_deleted_cluster(cluster: &mut Cluster<'_>) -> Result<()> {
     cluster
         .write(cluster.control_plane[0], "before-the-deletion")
         .await?;
@@ -224,7 +224,7 @@ async fn wait_for_the_worker(cluster: &Cluster<'_>) -> Result<()> {
 }
 
 /// The tool fails after the old data has been moved aside.
-pub async fn undo_a_failed_restore(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(crate) async fn undo_a_failed_restore(cluster: &mut Cluster<'_>) -> Result<()> {
     back_up(cluster, "undone").await?;
     let tool = match cluster.kind {
         Kind::Kubeadm => "/opt/kubernetes/bin/etcdutl",
@@ -244,7 +244,7 @@ pub async fn undo_a_failed_restore(cluster: &mut Cluster<'_>) -> Result<()> {
 }
 
 /// As for an adopted cluster, or a flake from an earlier version.
-pub async fn restore_without_the_hook(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(crate) async fn restore_without_the_hook(cluster: &mut Cluster<'_>) -> Result<()> {
     back_up(cluster, "in-place").await?;
     cluster.on("cp-01", "rm /etc/nico/kubernetes/init")?;
     cluster.nico(&RESTORE).await?;
@@ -252,7 +252,7 @@ pub async fn restore_without_the_hook(cluster: &mut Cluster<'_>) -> Result<()> {
     cluster.expect("in-place", "in-place-later").await
 }
 
-pub async fn run_pods(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(crate) async fn run_pods(cluster: &mut Cluster<'_>) -> Result<()> {
     fs::write(cluster.lab.kubectl.directory().join("web.yaml"), WORKLOAD)?;
     cluster
         .kubectl("cp-01", "apply --filename=web.yaml")
@@ -280,7 +280,7 @@ fn replace_disks(cluster: &mut Cluster<'_>) -> Result<()> {
 }
 
 /// The empty hosts get the last good commit, and the rollout stays stopped.
-pub async fn restore_despite_a_bad_commit(cluster: &mut Cluster<'_>) -> Result<()> {
+pub(crate) async fn restore_despite_a_bad_commit(cluster: &mut Cluster<'_>) -> Result<()> {
     back_up(cluster, "kept").await?;
     cluster.push("k3s.nix", "\nin\n{", "not Nix").await?;
     cluster.wait_for_phase(Phase::Failed).await?;
@@ -292,7 +292,7 @@ pub async fn restore_despite_a_bad_commit(cluster: &mut Cluster<'_>) -> Result<(
 }
 
 /// A restart renews the certificates of a real release, and the status has the new ones at once.
-pub async fn renew_certificates(cluster: &Cluster<'_>) -> Result<()> {
+pub(crate) async fn renew_certificates(cluster: &Cluster<'_>) -> Result<()> {
     let expiry = async || {
         cluster
             .wait_for("a certificate", async |it| {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::Deserialize;
 
 #[derive(Deserialize)]
-pub struct Message {
+pub(super) struct Message {
     pub event: String,
     pub what: String,
     pub cause: String,
@@ -14,10 +14,10 @@ pub struct Message {
 
 /// The event and the subject of each alarm that is still open.
 #[derive(Default)]
-pub struct Alarms(BTreeSet<(String, String)>);
+pub(super) struct Alarms(BTreeSet<(String, String)>);
 
 impl Alarms {
-    pub fn receive(&mut self, message: Message) {
+    pub(super) fn receive(&mut self, message: Message) {
         let hosts = message
             .machines
             .into_iter()
@@ -41,7 +41,7 @@ impl Alarms {
         }
     }
 
-    pub fn open(&self) -> Vec<String> {
+    pub(super) fn open(&self) -> Vec<String> {
         self.0
             .iter()
             .map(|(event, subject)| format!("{event}: {subject}"))

@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use super::workstation::Workstation;
 
 /// Returns a summary.
-pub fn verify(workstation: &Workstation) -> Result<String> {
+pub(super) fn verify(workstation: &Workstation) -> Result<String> {
     let disks = workstation
         .tutorial
         .sandbox()

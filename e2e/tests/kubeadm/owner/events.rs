@@ -9,15 +9,15 @@ const TARGETS: [&str; 6] = ["cp-01", "cp-02", "cp-03", "w-01", "w-02", EVERY_HOS
 const EVERY_HOST: &str = "";
 const ACCIDENTS: [Accident; 3] = [Accident::Freeze, Accident::Partition, Accident::PowerCut];
 /// The seconds after a late failure at which the owner reverts, even if NICO has reported nothing.
-pub const LATE_REVERT: u64 = 240;
+pub(super) const LATE_REVERT: u64 = 240;
 /// What follows a failed rollout, and after how many seconds: a bot pushes before the owner reacts.
-pub const AFTER_FAILURE: [(u64, Event); 2] = [
+pub(super) const AFTER_FAILURE: [(u64, Event); 2] = [
     (5, Event::Push(Change::Application)),
     (75, Event::Push(Change::Revert)),
 ];
 
 #[derive(Clone, Copy, Debug)]
-pub enum Event {
+pub(super) enum Event {
     Push(Change),
     Accident {
         kind: Accident,
@@ -40,7 +40,7 @@ pub enum Event {
 
 /// An accident that waits until a host activates a system. Chance alone would rarely hit those seconds.
 #[derive(Clone, Copy, Debug)]
-pub struct Mishap {
+pub(super) struct Mishap {
     pub kind: Accident,
     /// The start of that host's name.
     pub role: &'static str,
@@ -50,7 +50,7 @@ pub struct Mishap {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub enum Change {
+pub(super) enum Change {
     Application,
     Harmless,
     Disruptive,
@@ -68,19 +68,19 @@ pub enum Change {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Accident {
+pub(super) enum Accident {
     Freeze,
     Partition,
     PowerCut,
 }
 
 /// The node that runs the NICO server. With an even seed, the workstation does.
-pub fn server_node(seed: u64) -> Option<String> {
+pub(super) fn server_node(seed: u64) -> Option<String> {
     (seed % 2 == 1).then(|| format!("cp-0{}", 1 + seed / 2 % 3))
 }
 
 /// Returns the events in the order of their times. A longer run begins like a shorter one.
-pub fn draw(seed: u64, seconds: u64) -> Vec<(u64, Event)> {
+pub(super) fn draw(seed: u64, seconds: u64) -> Vec<(u64, Event)> {
     let (mut random, mut events, mut time) = (StdRng::seed_from_u64(seed), vec![], 0);
     while time < seconds {
         for role in ["cp-", "w-"] {

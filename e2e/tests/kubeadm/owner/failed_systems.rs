@@ -12,7 +12,7 @@ use super::timeline::{Tail, Timeline};
 const SWITCH: u64 = 10;
 
 /// The activations of one host.
-pub struct Activations {
+pub(super) struct Activations {
     log: Tail,
     /// The store path of the last system with a mistake.
     suspect: Option<String>,
@@ -26,7 +26,7 @@ pub struct Activations {
 }
 
 impl Activations {
-    pub fn of(host: &Host) -> Self {
+    pub(super) fn of(host: &Host) -> Self {
         Self {
             log: Tail::new(host.disk().join("var/log/activations")),
             suspect: None,
@@ -38,7 +38,7 @@ impl Activations {
     }
 
     /// Returns whether an activation has begun. `is_blamed` says whether the cluster's status has just named this host in a failure.
-    pub fn update(&mut self, host: &Host, is_blamed: bool, timeline: &mut Timeline) -> bool {
+    pub(super) fn update(&mut self, host: &Host, is_blamed: bool, timeline: &mut Timeline) -> bool {
         let mut has_begun = false;
         for line in self.log.read().lines() {
             let ["begin", _, system, "switch" | "test"] = Vec::from_iter(line.split(' '))[..]
@@ -72,7 +72,7 @@ impl Activations {
     }
 
     /// The owner has asked for a rollout.
-    pub fn forgive(&mut self) {
+    pub(super) fn forgive(&mut self) {
         self.failed.clear();
     }
 }

@@ -31,7 +31,7 @@ const STALLED_START: u64 = 620;
 const LATE_ROLLOUT: u64 = 480;
 const SERVER: &str = "exec nico server";
 
-pub struct Home {
+pub(super) struct Home {
     pub timeline: Timeline,
     pub alarms: Alarms,
     pub person: Person,
@@ -63,7 +63,10 @@ pub struct Home {
 
 impl Home {
     /// Creates the cluster, starts its workloads and their client, and moves the server to `server_node`.
-    pub async fn create(workstation: Workstation, server_node: Option<String>) -> Result<Self> {
+    pub(super) async fn create(
+        workstation: Workstation,
+        server_node: Option<String>,
+    ) -> Result<Self> {
         let mut services = BTreeMap::new();
         for (name, script) in [
             ("server", SERVER),
@@ -158,7 +161,7 @@ impl Home {
     }
 
     /// Drops the events that still wait for their moment.
-    pub fn end_events(&mut self) {
+    pub(super) fn end_events(&mut self) {
         self.timeline.add("the events have ended");
         self.mishaps.clear();
         if !self.status.is_ready() {
@@ -260,12 +263,12 @@ impl Home {
         Ok(())
     }
 
-    pub fn awaits_owner(&self) -> Result<bool> {
+    pub(super) fn awaits_owner(&self) -> Result<bool> {
         Ok(Notices::read(&self.workstation)?.await_owner())
     }
 
     /// Switches the server's node on, or else runs the first command of `nico status` that changes something.
-    pub fn follow_advice(&mut self) -> Result<()> {
+    pub(super) fn follow_advice(&mut self) -> Result<()> {
         self.progressed = self.timeline.now();
         if let Some(node) = &self.server_node
             && self.hosts[node].0.press_button()?
@@ -292,11 +295,11 @@ impl Home {
         self.status.has_deployed(self.commit.trim())
     }
 
-    pub fn is_settled(&self) -> bool {
+    pub(super) fn is_settled(&self) -> bool {
         self.is_ready() && self.commands.is_empty() && self.is_calm_for(SETTLED)
     }
 
-    pub fn has_stalled(&self) -> bool {
+    pub(super) fn has_stalled(&self) -> bool {
         self.is_calm_for(match self.status.is_starting() {
             true => STALLED_START,
             false => STALLED,
@@ -310,12 +313,12 @@ impl Home {
             && !self.hosts.values().any(|it| it.0.has_accident_after(since))
     }
 
-    pub fn serves(&self) -> bool {
+    pub(super) fn serves(&self) -> bool {
         self.databases == 1 && self.replicas.iter().all(Replicas::is_complete)
     }
 
     /// Returns when the condition holds, or the time is over.
-    pub async fn run_until(
+    pub(super) async fn run_until(
         &mut self,
         limit: Duration,
         holds: impl Fn(&Self) -> bool,

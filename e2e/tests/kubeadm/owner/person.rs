@@ -10,16 +10,16 @@ const NO_REMEDIES: [&str; 4] = [" rollback", " logs", " health", " plan"];
 
 /// Each action of the owner, with its reason.
 #[derive(Default)]
-pub struct Person(Vec<String>);
+pub(super) struct Person(Vec<String>);
 
 impl Person {
-    pub fn record(&mut self, action: &str, reason: &str) -> String {
+    pub(super) fn record(&mut self, action: &str, reason: &str) -> String {
         let text = format!("{action}, for {reason}");
         self.0.push(text.clone());
         text
     }
 
-    pub fn report(&self) -> String {
+    pub(super) fn report(&self) -> String {
         match self.0.len() {
             0 => "a person was never needed".to_owned(),
             1 => format!("a person was needed once: {}", self.0[0]),
@@ -29,10 +29,10 @@ impl Person {
 }
 
 /// The notices of `nico status`.
-pub struct Notices(Vec<Value>);
+pub(super) struct Notices(Vec<Value>);
 
 impl Notices {
-    pub fn read(workstation: &Workstation) -> Result<Self> {
+    pub(super) fn read(workstation: &Workstation) -> Result<Self> {
         let report = workstation.run("nico status --output json || true")?;
         let report: Value = report.parse().context("the server does not respond")?;
         let notices = report["clusters"][0]["explanation"]["notices"].as_array();
@@ -40,13 +40,13 @@ impl Notices {
     }
 
     /// An accident can revoke the trust in a plug, or stop a restart. Only a person can end those alarms.
-    pub fn await_owner(&self) -> bool {
+    pub(super) fn await_owner(&self) -> bool {
         let mut reasons = self.0.iter().map(|it| &it["reason"]);
         reasons.any(|it| it == "PowerControlRevoked" || it == "RestartFailed")
     }
 
     /// The first command that changes something, and the reason of its notice.
-    pub fn remedy(&self) -> Option<(&str, &str)> {
+    pub(super) fn remedy(&self) -> Option<(&str, &str)> {
         self.0.iter().find_map(|notice| {
             let mut commands = notice["nextStep"].as_str()?.split('`').skip(1).step_by(2);
             let command = commands.find(|command| {

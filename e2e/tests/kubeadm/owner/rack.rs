@@ -25,7 +25,7 @@ enum State {
     },
 }
 
-pub struct Slot {
+pub(super) struct Slot {
     /// The directory that `plug.sh` serves.
     plug: PathBuf,
     state: State,
@@ -35,7 +35,7 @@ pub struct Slot {
 }
 
 impl Slot {
-    pub fn new(plug: PathBuf) -> Result<Self> {
+    pub(super) fn new(plug: PathBuf) -> Result<Self> {
         fs::create_dir_all(&plug)?;
         Ok(Self {
             plug,
@@ -45,21 +45,21 @@ impl Slot {
         })
     }
 
-    pub fn suffer(&mut self, accident: Accident, until: u64) {
+    pub(super) fn suffer(&mut self, accident: Accident, until: u64) {
         let end = self.accidents.entry(accident).or_default();
         *end = until.max(*end);
     }
 
-    pub fn has_accident_after(&self, time: u64) -> bool {
+    pub(super) fn has_accident_after(&self, time: u64) -> bool {
         self.accidents.values().any(|end| *end > time)
     }
 
-    pub fn is_reachable(&self) -> bool {
+    pub(super) fn is_reachable(&self) -> bool {
         self.has_link
     }
 
     /// Returns whether the host was off. `start` in `owner.sh` presses the same button.
-    pub fn press_button(&self) -> Result<bool> {
+    pub(super) fn press_button(&self) -> Result<bool> {
         if self.state == State::Halted {
             fs::write(self.plug.join("button"), "")?;
         }
@@ -67,7 +67,7 @@ impl Slot {
     }
 
     /// Lets the host follow its plug and its accidents.
-    pub fn update(&mut self, host: &mut Host, timeline: &Timeline) -> Result<()> {
+    pub(super) fn update(&mut self, host: &mut Host, timeline: &Timeline) -> Result<()> {
         let now = timeline.now();
         let [is_frozen, is_partitioned, is_cut] =
             [Accident::Freeze, Accident::Partition, Accident::PowerCut]

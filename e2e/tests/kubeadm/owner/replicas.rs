@@ -8,10 +8,10 @@ use std::io::{BufRead, BufReader};
 
 use nico_sandbox::host::Host;
 
-pub const DATABASE_PORT: u16 = 8080;
-pub const ETCD_PORT: u16 = 2380;
+pub(super) const DATABASE_PORT: u16 = 8080;
+pub(super) const ETCD_PORT: u16 = 2380;
 
-pub struct Replicas {
+pub(super) struct Replicas {
     pub name: &'static str,
     pub port: u16,
     needed: usize,
@@ -23,7 +23,7 @@ pub struct Replicas {
 }
 
 impl Replicas {
-    pub fn all() -> [Self; 2] {
+    pub(super) fn all() -> [Self; 2] {
         [
             ("etcd's quorum", ETCD_PORT, 2, 30),
             ("the budget of web", 8081, 1, 75),
@@ -38,12 +38,12 @@ impl Replicas {
         })
     }
 
-    pub fn is_complete(&self) -> bool {
+    pub(super) fn is_complete(&self) -> bool {
         self.serving.len() > self.needed
     }
 
     /// Returns the host whose loss was one too many, unless an accident explains that.
-    pub fn update(
+    pub(super) fn update(
         &mut self,
         serving: Vec<String>,
         now: u64,
@@ -66,7 +66,7 @@ impl Replicas {
 }
 
 /// The TCP ports on which a host listens, even if it is frozen.
-pub fn ports(host: &Host) -> Vec<u16> {
+pub(super) fn ports(host: &Host) -> Vec<u16> {
     let tables =
         ["tcp", "tcp6"].map(|it| File::open(format!("/proc/{}/net/{it}", host.init().ok()?)).ok());
     let port = |line: String| match Vec::from_iter(line.split_whitespace())[..] {

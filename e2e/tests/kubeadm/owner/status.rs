@@ -15,13 +15,13 @@ const ROUTINE: [&str; 5] = [
     "NotStaged",
 ];
 
-pub struct Status {
+pub(super) struct Status {
     log: Tail,
     current: KubernetesClusterStatus,
 }
 
 #[derive(Default)]
-pub struct News {
+pub(super) struct News {
     pub has_changed: bool,
     /// The machine of a failure that is new.
     pub blamed: Option<String>,
@@ -30,14 +30,14 @@ pub struct News {
 }
 
 impl Status {
-    pub fn new(log: Tail) -> Self {
+    pub(super) fn new(log: Tail) -> Self {
         Self {
             log,
             current: KubernetesClusterStatus::default(),
         }
     }
 
-    pub fn read(&mut self, timeline: &Timeline) -> News {
+    pub(super) fn read(&mut self, timeline: &Timeline) -> News {
         let mut news = News::default();
         // A new cluster has no status yet.
         for status in self.log.read().lines().flat_map(serde_json::from_str) {
@@ -58,16 +58,16 @@ impl Status {
         news
     }
 
-    pub fn is_ready(&self) -> bool {
+    pub(super) fn is_ready(&self) -> bool {
         is_true(&self.current.conditions, "Ready")
     }
 
-    pub fn is_starting(&self) -> bool {
+    pub(super) fn is_starting(&self) -> bool {
         let ready = find(&self.current.conditions, "Ready");
         ready.is_some_and(|it| it.reason == ClusterReason::Starting.as_str())
     }
 
-    pub fn has_deployed(&self, commit: &str) -> bool {
+    pub(super) fn has_deployed(&self, commit: &str) -> bool {
         let revision = self.current.revision.as_ref();
         self.is_ready()
             && self.current.blockers.is_empty()

@@ -7,13 +7,13 @@ use std::time::Instant;
 
 use anyhow::{Result, ensure};
 
-pub struct Timeline {
+pub(super) struct Timeline {
     start: Instant,
     violations: Vec<String>,
 }
 
 impl Timeline {
-    pub fn start() -> Self {
+    pub(super) fn start() -> Self {
         Self {
             start: Instant::now(),
             violations: vec![],
@@ -21,11 +21,11 @@ impl Timeline {
     }
 
     /// The seconds since the start, in which all times of the scenario are given.
-    pub fn now(&self) -> u64 {
+    pub(super) fn now(&self) -> u64 {
         self.start.elapsed().as_secs()
     }
 
-    pub fn add(&self, text: &str) {
+    pub(super) fn add(&self, text: &str) {
         nico_e2e::say(&format!(
             "{} {:4} s  {text}",
             jiff::Timestamp::now().strftime("%T"),
@@ -34,30 +34,30 @@ impl Timeline {
     }
 
     /// The run continues, because it may find more.
-    pub fn violation(&mut self, text: &str) {
+    pub(super) fn violation(&mut self, text: &str) {
         self.add(&format!("VIOLATION: {text}"));
         self.violations.push(format!("at {} s: {text}", self.now()));
     }
 
-    pub fn result(&self) -> Result<()> {
+    pub(super) fn result(&self) -> Result<()> {
         ensure!(self.violations.is_empty(), "{}", self.violations.join("\n"));
         Ok(())
     }
 }
 
 /// Follows a file that grows.
-pub struct Tail {
+pub(super) struct Tail {
     path: PathBuf,
     offset: u64,
 }
 
 impl Tail {
-    pub fn new(path: PathBuf) -> Self {
+    pub(super) fn new(path: PathBuf) -> Self {
         Self { path, offset: 0 }
     }
 
     /// The complete lines that are new since the last call.
-    pub fn read(&mut self) -> String {
+    pub(super) fn read(&mut self) -> String {
         let mut text = String::new();
         if let Ok(mut file) = File::open(&self.path) {
             let start = file.seek(SeekFrom::Start(self.offset));

@@ -10,14 +10,14 @@ use nico_e2e::{Process, kubeadm_or_skip, nico_binary, output, real, say};
 use nico_sandbox::distribution::Distribution;
 use nico_sandbox::tutorial::{Programs, Tutorial};
 
-pub struct Workstation {
+pub(super) struct Workstation {
     pub tutorial: Tutorial,
     pub distribution: &'static str,
 }
 
 impl Workstation {
     /// Starts a sandbox with the k3s in `NICO_E2E_K3S`, or else with kubeadm. Returns `None` if this machine cannot run that.
-    pub fn create(hosts: &[(&str, u8)]) -> Result<Option<Self>> {
+    pub(super) fn create(hosts: &[(&str, u8)]) -> Result<Option<Self>> {
         let Some(kubeadm) = kubeadm_or_skip() else {
             return Ok(None);
         };
@@ -46,17 +46,17 @@ impl Workstation {
         }))
     }
 
-    pub fn path(&self, name: &str) -> PathBuf {
+    pub(super) fn path(&self, name: &str) -> PathBuf {
         self.tutorial.home().join(name)
     }
 
     /// Runs a script that can use the functions of `owner.sh`.
-    pub fn run(&self, script: &str) -> Result<String> {
+    pub(super) fn run(&self, script: &str) -> Result<String> {
         output(&mut self.command(script)?)
     }
 
     /// Starts such a script, and appends its output to `NAME.log`.
-    pub fn start(&self, name: &str, script: &str) -> Result<Process> {
+    pub(super) fn start(&self, name: &str, script: &str) -> Result<Process> {
         Process::start(
             self.command(&format!("exec &>>{name}.log; {script}"))?,
             self.path("shell.log"),
@@ -73,7 +73,7 @@ impl Workstation {
     }
 
     /// Prints the status, and keeps the logs and a support bundle.
-    pub fn save_logs(&self) {
+    pub(super) fn save_logs(&self) {
         let directory = format!(
             "{}/owner-{}",
             env!("CARGO_TARGET_TMPDIR"),

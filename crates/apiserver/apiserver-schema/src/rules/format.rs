@@ -90,7 +90,7 @@ fn whole(clause: char, number: u64) -> Option<String> {
 }
 
 fn hexadecimal(clause: char, bytes: &[u8]) -> String {
-    let lower: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+    let lower = hex::encode(bytes);
     if clause == 'X' {
         lower.to_uppercase()
     } else {

@@ -32,7 +32,7 @@ const KEEP_ALIVE: (Duration, Duration) = (Duration::from_secs(5), Duration::from
 
 /// A client of an etcd.
 #[derive(Debug)]
-pub struct Client {
+pub(super) struct Client {
     members: Vec<Channel>,
     /// The index of the member that answered last.
     preferred: AtomicUsize,
@@ -43,7 +43,7 @@ impl Client {
     ///
     /// # Errors
     /// If a URL or a certificate is none.
-    pub fn new(options: &EtcdOptions) -> Result<Self, ConnectError> {
+    pub(super) fn new(options: &EtcdOptions) -> Result<Self, ConnectError> {
         let member = |url: &String| member(url, options);
         let members: Vec<Channel> = options
             .endpoints
@@ -63,7 +63,7 @@ impl Client {
     ///
     /// # Errors
     /// What etcd says, or that nobody answers.
-    pub async fn range(&self, request: RangeRequest) -> Result<RangeResponse, Status> {
+    pub(super) async fn range(&self, request: RangeRequest) -> Result<RangeResponse, Status> {
         self.call("/etcdserverpb.KV/Range", request, true).await
     }
 
@@ -71,7 +71,7 @@ impl Client {
     ///
     /// # Errors
     /// What etcd says, or that nobody answers.
-    pub async fn txn(&self, request: TxnRequest) -> Result<TxnResponse, Status> {
+    pub(super) async fn txn(&self, request: TxnRequest) -> Result<TxnResponse, Status> {
         self.call("/etcdserverpb.KV/Txn", request, false).await
     }
 
@@ -79,7 +79,7 @@ impl Client {
     ///
     /// # Errors
     /// What etcd says, or that nobody answers.
-    pub async fn compact(&self, revision: i64) -> Result<CompactionResponse, Status> {
+    pub(super) async fn compact(&self, revision: i64) -> Result<CompactionResponse, Status> {
         let request = CompactionRequest { revision };
         self.call("/etcdserverpb.KV/Compact", request, true).await
     }
@@ -88,7 +88,7 @@ impl Client {
     ///
     /// # Errors
     /// What the member says, or that it does not answer.
-    pub async fn watch(
+    pub(super) async fn watch(
         &self,
         create: WatchCreateRequest,
     ) -> Result<Streaming<WatchResponse>, Status> {
@@ -118,7 +118,7 @@ impl Client {
     }
 
     /// Goes on with the next member.
-    pub fn leave_member(&self) {
+    pub(super) fn leave_member(&self) {
         self.leave(self.preferred());
     }
 

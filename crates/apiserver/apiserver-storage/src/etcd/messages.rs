@@ -8,7 +8,7 @@ use prost::{Enumeration, Message, Oneof};
 
 /// In every answer.
 #[derive(Clone, PartialEq, Message)]
-pub struct ResponseHeader {
+pub(super) struct ResponseHeader {
     /// The revision of the whole store.
     #[prost(int64, tag = "3")]
     pub revision: i64,
@@ -16,7 +16,7 @@ pub struct ResponseHeader {
 
 /// A key and its value.
 #[derive(Clone, PartialEq, Message)]
-pub struct KeyValue {
+pub(super) struct KeyValue {
     /// The key.
     #[prost(bytes = "bytes", tag = "1")]
     pub key: Bytes,
@@ -30,7 +30,7 @@ pub struct KeyValue {
 
 /// A read of a range of keys.
 #[derive(Clone, PartialEq, Message)]
-pub struct RangeRequest {
+pub(super) struct RangeRequest {
     /// The first key.
     #[prost(bytes = "bytes", tag = "1")]
     pub key: Bytes,
@@ -50,7 +50,7 @@ pub struct RangeRequest {
 
 /// The answer to it.
 #[derive(Clone, PartialEq, Message)]
-pub struct RangeResponse {
+pub(super) struct RangeResponse {
     /// The header.
     #[prost(message, optional, tag = "1")]
     pub header: Option<ResponseHeader>,
@@ -64,7 +64,7 @@ pub struct RangeResponse {
 
 /// A write.
 #[derive(Clone, PartialEq, Message)]
-pub struct PutRequest {
+pub(super) struct PutRequest {
     /// The key.
     #[prost(bytes = "bytes", tag = "1")]
     pub key: Bytes,
@@ -75,7 +75,7 @@ pub struct PutRequest {
 
 /// A deletion.
 #[derive(Clone, PartialEq, Message)]
-pub struct DeleteRangeRequest {
+pub(super) struct DeleteRangeRequest {
     /// The key.
     #[prost(bytes = "bytes", tag = "1")]
     pub key: Bytes,
@@ -83,7 +83,7 @@ pub struct DeleteRangeRequest {
 
 /// One operation of a transaction.
 #[derive(Clone, PartialEq, Message)]
-pub struct RequestOp {
+pub(super) struct RequestOp {
     /// Which.
     #[prost(oneof = "Operation", tags = "2, 3")]
     pub request: Option<Operation>,
@@ -91,7 +91,7 @@ pub struct RequestOp {
 
 /// An operation.
 #[derive(Clone, PartialEq, Oneof)]
-pub enum Operation {
+pub(super) enum Operation {
     /// Write.
     #[prost(message, tag = "2")]
     Put(PutRequest),
@@ -114,7 +114,7 @@ pub enum Target {
 
 /// A condition of a transaction: that the revision of the last write of a key is this.
 #[derive(Clone, PartialEq, Message)]
-pub struct Compare {
+pub(super) struct Compare {
     /// 0 is "equal".
     #[prost(int32, tag = "1")]
     pub result: i32,
@@ -131,7 +131,7 @@ pub struct Compare {
 
 /// What a comparison expects.
 #[derive(Clone, PartialEq, Oneof)]
-pub enum Compared {
+pub(super) enum Compared {
     /// This revision of the last write.
     #[prost(int64, tag = "6")]
     ModRevision(i64),
@@ -139,7 +139,7 @@ pub enum Compared {
 
 /// A transaction.
 #[derive(Clone, PartialEq, Message)]
-pub struct TxnRequest {
+pub(super) struct TxnRequest {
     /// The conditions.
     #[prost(message, repeated, tag = "1")]
     pub compare: Vec<Compare>,
@@ -150,7 +150,7 @@ pub struct TxnRequest {
 
 /// The answer to it.
 #[derive(Clone, PartialEq, Message)]
-pub struct TxnResponse {
+pub(super) struct TxnResponse {
     /// The header; its revision is that of the write.
     #[prost(message, optional, tag = "1")]
     pub header: Option<ResponseHeader>,
@@ -161,7 +161,7 @@ pub struct TxnResponse {
 
 /// Forget what is older.
 #[derive(Clone, PartialEq, Message)]
-pub struct CompactionRequest {
+pub(super) struct CompactionRequest {
     /// The oldest revision to keep.
     #[prost(int64, tag = "1")]
     pub revision: i64,
@@ -169,11 +169,11 @@ pub struct CompactionRequest {
 
 /// The answer to it.
 #[derive(Clone, PartialEq, Message)]
-pub struct CompactionResponse {}
+pub(super) struct CompactionResponse {}
 
 /// Something to do with watches.
 #[derive(Clone, PartialEq, Message)]
-pub struct WatchRequest {
+pub(super) struct WatchRequest {
     /// Which.
     #[prost(oneof = "Watching", tags = "1")]
     pub request: Option<Watching>,
@@ -181,7 +181,7 @@ pub struct WatchRequest {
 
 /// What to do with a watch.
 #[derive(Clone, PartialEq, Oneof)]
-pub enum Watching {
+pub(super) enum Watching {
     /// Begin one.
     #[prost(message, tag = "1")]
     Create(WatchCreateRequest),
@@ -189,7 +189,7 @@ pub enum Watching {
 
 /// Begins a watch.
 #[derive(Clone, PartialEq, Message)]
-pub struct WatchCreateRequest {
+pub(super) struct WatchCreateRequest {
     /// The first key.
     #[prost(bytes = "bytes", tag = "1")]
     pub key: Bytes,
@@ -206,7 +206,7 @@ pub struct WatchCreateRequest {
 
 /// Events, or the end of a watch.
 #[derive(Clone, PartialEq, Message)]
-pub struct WatchResponse {
+pub(super) struct WatchResponse {
     /// There will be no more events.
     #[prost(bool, tag = "4")]
     pub canceled: bool,
@@ -223,7 +223,7 @@ pub struct WatchResponse {
 
 /// A write that was seen.
 #[derive(Clone, PartialEq, Message)]
-pub struct Event {
+pub(super) struct Event {
     /// 0 is a write, 1 a deletion.
     #[prost(int32, tag = "1")]
     pub kind: i32,

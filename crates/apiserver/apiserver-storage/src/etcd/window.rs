@@ -9,7 +9,7 @@ use crate::{Change, Changes, Revision, StorageError};
 
 /// Changes in the order of their revisions. There are gaps: others write to etcd as well.
 #[derive(Debug)]
-pub struct Window {
+pub(super) struct Window {
     state: Mutex<State>,
     moved: watch::Sender<()>,
     limit: usize,
@@ -25,7 +25,7 @@ struct State {
 
 impl Window {
     /// An empty window behind a revision that remembers this many changes.
-    pub fn new(start: Revision, limit: usize) -> Self {
+    pub(super) fn new(start: Revision, limit: usize) -> Self {
         Self {
             state: Mutex::new(State {
                 oldest: start,
@@ -38,12 +38,12 @@ impl Window {
     }
 
     /// The revision of the newest change.
-    pub fn newest(&self) -> Revision {
+    pub(super) fn newest(&self) -> Revision {
         self.lock().newest
     }
 
     /// Adds changes that follow those that are there.
-    pub fn add(&self, changes: impl Iterator<Item = Change>) {
+    pub(super) fn add(&self, changes: impl Iterator<Item = Change>) {
         let mut state = self.lock();
         for change in changes {
             state.newest = state.newest.max(change.revision);
@@ -59,7 +59,7 @@ impl Window {
     }
 
     /// Begins anew behind a revision: what happened before it was missed.
-    pub fn reset(&self, start: Revision) {
+    pub(super) fn reset(&self, start: Revision) {
         let mut state = self.lock();
         *state = State {
             oldest: start,
@@ -74,7 +74,11 @@ impl Window {
     ///
     /// # Errors
     /// [`StorageError::Compacted`].
-    pub async fn changes(&self, prefix: &str, after: Revision) -> Result<Changes, StorageError> {
+    pub(super) async fn changes(
+        &self,
+        prefix: &str,
+        after: Revision,
+    ) -> Result<Changes, StorageError> {
         let mut moved = self.moved.subscribe();
         loop {
             if let Some(changes) = self.lock().after(prefix, after)? {

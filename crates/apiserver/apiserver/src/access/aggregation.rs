@@ -5,7 +5,7 @@ use serde_json::Value;
 
 /// The rules that a ClusterRole should have as others make it up; none if they are those that it
 /// has, or it is not made up of others.
-pub fn aggregated_rules(role: &Value, roles: &[Value]) -> Option<Value> {
+pub(crate) fn aggregated_rules(role: &Value, roles: &[Value]) -> Option<Value> {
     let selectors = role["aggregationRule"]["clusterRoleSelectors"].as_array()?;
     let name = |role: &Value| {
         role["metadata"]["name"]

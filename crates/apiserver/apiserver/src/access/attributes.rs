@@ -9,7 +9,7 @@ use crate::status::{ResourceName, Status};
 
 /// A verb, and what it is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Attributes<'a> {
+pub(crate) enum Attributes<'a> {
     /// Something of a resource.
     Resource(Resource<'a>),
     /// A path that belongs to no resource.
@@ -23,7 +23,7 @@ pub enum Attributes<'a> {
 
 /// A verb of a resource. Texts are empty where the request says nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Resource<'a> {
+pub(crate) struct Resource<'a> {
     /// The verb, such as `list`.
     pub verb: &'a str,
     /// The API group.
@@ -40,7 +40,7 @@ pub struct Resource<'a> {
 
 impl<'a> Attributes<'a> {
     /// What a request for a target wants.
-    pub fn of(request: &'a Request, target: &'a Target) -> Self {
+    pub(crate) fn of(request: &'a Request, target: &'a Target) -> Self {
         match target {
             Target::Resource(path) => Self::Resource(Resource::of(request, path)),
             _ => Self::Path {
@@ -51,7 +51,7 @@ impl<'a> Attributes<'a> {
     }
 
     /// The answer to somebody who may not; `why` may be empty.
-    pub fn forbidden(&self, identity: &Identity, why: &str) -> Status {
+    pub(crate) fn forbidden(&self, identity: &Identity, why: &str) -> Status {
         let user = &identity.user;
         let (group, resource, name, mut text) = match self {
             Self::Path { verb, path } => {

@@ -16,7 +16,7 @@ use super::policy::Decision;
 
 /// Writes a line of JSON for each request. No line holds a body or a secret.
 #[derive(Debug)]
-pub struct Audit {
+pub(crate) struct Audit {
     file: Mutex<std::fs::File>,
 }
 
@@ -25,7 +25,7 @@ impl Audit {
     ///
     /// # Errors
     /// If it cannot be written to.
-    pub fn to_file(path: &Path) -> std::io::Result<Self> {
+    pub(crate) fn to_file(path: &Path) -> std::io::Result<Self> {
         let file = std::fs::OpenOptions::new()
             .create(true)
             .append(true)
@@ -36,7 +36,7 @@ impl Audit {
     }
 
     /// Notes a request that came in at `received`.
-    pub fn note(
+    pub(crate) fn note(
         &self,
         request: &Request,
         attributes: &Attributes<'_>,

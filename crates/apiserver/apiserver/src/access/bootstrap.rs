@@ -8,10 +8,10 @@ use super::policy::Policy;
 
 const TABLE: &str = include_str!("bootstrap.txt");
 /// The API group of roles and bindings.
-pub const GROUP: &str = "rbac.authorization.k8s.io";
+pub(crate) const GROUP: &str = "rbac.authorization.k8s.io";
 
 /// What these roles and bindings allow, whether or not they are stored.
-pub fn policy() -> Policy {
+pub(super) fn policy() -> Policy {
     let mut policy = Policy::default();
     for object in roles_and_bindings() {
         let plural = format!("{}s", text(&object["kind"]).to_lowercase());
@@ -22,7 +22,7 @@ pub fn policy() -> Policy {
 }
 
 /// What the table describes, roles that others make up filled in.
-pub fn roles_and_bindings() -> Vec<Value> {
+pub(crate) fn roles_and_bindings() -> Vec<Value> {
     let mut objects: Vec<Value> = Vec::new();
     for line in TABLE.lines().filter(|line| !line.starts_with('#')) {
         let words: Vec<&str> = line.split_whitespace().collect();

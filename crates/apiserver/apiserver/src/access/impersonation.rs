@@ -14,13 +14,13 @@ const EXTRA: &str = "impersonate-extra-";
 
 /// An identity that somebody wants to take on.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Wanted(Identity);
+pub(super) struct Wanted(Identity);
 
 /// The identity that the headers ask for, if they ask for one.
 ///
 /// # Errors
 /// 500, as the real server has it, if they ask for more but name no user.
-pub fn wanted(headers: &HeaderMap) -> Result<Option<Wanted>, Status> {
+pub(super) fn wanted(headers: &HeaderMap) -> Result<Option<Wanted>, Status> {
     let texts = |name: &str| -> Vec<String> {
         let values = headers.get_all(name).iter();
         values
@@ -57,7 +57,7 @@ impl Wanted {
     ///
     /// # Errors
     /// 403.
-    pub fn allowed_to(self, access: &Access, sender: &Identity) -> Result<Identity, Status> {
+    pub(super) fn allowed_to(self, access: &Access, sender: &Identity) -> Result<Identity, Status> {
         let mut identity = self.0;
         for wanted in parts(&identity) {
             access.check(sender, &Attributes::Resource(wanted))?;

@@ -9,7 +9,7 @@ mod audit;
 mod bootstrap;
 mod impersonation;
 mod policy;
-pub mod rules;
+pub(crate) mod rules;
 mod service_accounts;
 mod signing;
 mod tokens;
@@ -24,25 +24,27 @@ use crate::identity::Identity;
 use crate::status::Status;
 use nico_apiserver_storage::{Storage, StorageError};
 
-pub use aggregation::aggregated_rules;
-pub use attributes::{Attributes, Resource};
-pub use audit::Audit;
-pub use bootstrap::{GROUP, roles_and_bindings};
-pub use policy::{Decision, GROUP_PREFIX, Granted, Policy};
-pub use service_accounts::{
+pub(crate) use aggregation::aggregated_rules;
+pub(crate) use attributes::{Attributes, Resource};
+pub(crate) use audit::Audit;
+pub(crate) use bootstrap::{GROUP, roles_and_bindings};
+pub(crate) use policy::{Decision, GROUP_PREFIX, Granted, Policy};
+pub(crate) use service_accounts::{
     Account, Bound, ISSUER, Known, PREFIX as SERVICE_ACCOUNT_PREFIX, ServiceAccounts, Unknown,
 };
-pub use signing::{SigningKey, SigningKeyError};
-pub use tokens::{TokenFileError, Tokens};
+pub(crate) use signing::SigningKey;
+pub use signing::SigningKeyError;
+pub use tokens::TokenFileError;
+pub(crate) use tokens::Tokens;
 
 /// Members may do everything, whatever the rules say.
-pub const MASTERS: &str = "system:masters";
+pub(crate) const MASTERS: &str = "system:masters";
 /// The group of everybody who is known.
-pub const AUTHENTICATED: &str = "system:authenticated";
+pub(crate) const AUTHENTICATED: &str = "system:authenticated";
 /// The user of requests without credentials.
-pub const ANONYMOUS: &str = "system:anonymous";
+pub(crate) const ANONYMOUS: &str = "system:anonymous";
 /// The group of that user.
-pub const UNAUTHENTICATED: &str = "system:unauthenticated";
+pub(crate) const UNAUTHENTICATED: &str = "system:unauthenticated";
 
 /// How a server decides who may do what.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -57,7 +59,7 @@ pub enum Authorization {
 
 /// Who is known, and who may do what.
 #[derive(Debug)]
-pub struct Access {
+pub(crate) struct Access {
     mode: Authorization,
     tokens: Tokens,
     accounts: ServiceAccounts,
@@ -68,7 +70,7 @@ pub struct Access {
 impl Access {
     /// Knows these tokens, and the ServiceAccounts whose tokens `key` has signed. There are no
     /// rules yet.
-    pub fn new(mode: Authorization, tokens: Tokens, key: SigningKey) -> Self {
+    pub(crate) fn new(mode: Authorization, tokens: Tokens, key: SigningKey) -> Self {
         Self {
             mode,
             tokens,
@@ -80,18 +82,18 @@ impl Access {
 
     /// Notes all requests in a log.
     #[must_use]
-    pub fn with_audit(mut self, audit: Audit) -> Self {
+    pub(crate) fn with_audit(mut self, audit: Audit) -> Self {
         self.audit = Some(audit);
         self
     }
 
     /// The log of all requests, if there is one.
-    pub fn audit(&self) -> Option<&Audit> {
+    pub(crate) fn audit(&self) -> Option<&Audit> {
         self.audit.as_ref()
     }
 
     /// The tokens of ServiceAccounts.
-    pub fn accounts(&self) -> &ServiceAccounts {
+    pub(crate) fn accounts(&self) -> &ServiceAccounts {
         &self.accounts
     }
 
@@ -99,7 +101,7 @@ impl Access {
     ///
     /// # Errors
     /// 401 without valid credentials, 403 to take on an identity that the sender may not have.
-    pub async fn identify(
+    pub(crate) async fn identify(
         &self,
         storage: &dyn Storage,
         path: &str,
@@ -135,7 +137,7 @@ impl Access {
     ///
     /// # Errors
     /// 500 if the storage does not work.
-    pub async fn by_token(
+    pub(crate) async fn by_token(
         &self,
         storage: &dyn Storage,
         token: &str,
@@ -153,7 +155,7 @@ impl Access {
     }
 
     /// Whether somebody may do something.
-    pub fn decide(&self, identity: &Identity, attributes: &Attributes<'_>) -> Decision {
+    pub(crate) fn decide(&self, identity: &Identity, attributes: &Attributes<'_>) -> Decision {
         if self.allows_everything(identity) {
             return Decision::allowed(String::new());
         }
@@ -164,7 +166,11 @@ impl Access {
     ///
     /// # Errors
     /// 403.
-    pub fn check(&self, identity: &Identity, attributes: &Attributes<'_>) -> Result<(), Status> {
+    pub(crate) fn check(
+        &self,
+        identity: &Identity,
+        attributes: &Attributes<'_>,
+    ) -> Result<(), Status> {
         let decision = self.decide(identity, attributes);
         if decision.allowed {
             return Ok(());
@@ -174,12 +180,12 @@ impl Access {
     }
 
     /// Whether no rule is asked about somebody.
-    pub fn allows_everything(&self, identity: &Identity) -> bool {
+    pub(crate) fn allows_everything(&self, identity: &Identity) -> bool {
         self.mode == Authorization::AlwaysAllow || identity.groups.iter().any(|g| g == MASTERS)
     }
 
     /// The rules that apply to somebody in a namespace (none: outside of namespaces).
-    pub fn rules_of(&self, identity: &Identity, namespace: Option<&str>) -> Granted {
+    pub(crate) fn rules_of(&self, identity: &Identity, namespace: Option<&str>) -> Granted {
         if self.mode == Authorization::AlwaysAllow {
             return Granted {
                 rules: rules::everything(),
@@ -190,7 +196,7 @@ impl Access {
     }
 
     /// The rules of the role that a binding in a namespace refers to.
-    pub fn rules_of_role(
+    pub(crate) fn rules_of_role(
         &self,
         kind: &str,
         name: &str,
@@ -203,12 +209,12 @@ impl Access {
     }
 
     /// Notes what is stored under a key now; keys of other things are ignored.
-    pub fn note(&self, key: &str, value: Option<&[u8]>) {
+    pub(crate) fn note(&self, key: &str, value: Option<&[u8]>) {
         self.write_policy().note(key, value);
     }
 
     /// Forgets the rules that are known and notes these.
-    pub fn replace_rules<'a>(&self, entries: impl Iterator<Item = (&'a str, &'a [u8])>) {
+    pub(crate) fn replace_rules<'a>(&self, entries: impl Iterator<Item = (&'a str, &'a [u8])>) {
         let mut policy = Policy::default();
         for (key, value) in entries {
             policy.note(key, Some(value));
@@ -230,7 +236,7 @@ impl Access {
 ///
 /// # Errors
 /// If the storage does not work.
-pub async fn ask_rules(
+pub(crate) async fn ask_rules(
     access: &Access,
     storage: &dyn Storage,
     identity: &Identity,

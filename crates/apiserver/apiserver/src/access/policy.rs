@@ -13,11 +13,11 @@ use super::attributes::Attributes;
 use super::{SERVICE_ACCOUNT_PREFIX, rules};
 
 /// What all keys of roles and bindings begin with.
-pub const GROUP_PREFIX: &str = "rbac.authorization.k8s.io/";
+pub(crate) const GROUP_PREFIX: &str = "rbac.authorization.k8s.io/";
 
 /// Whether something is allowed, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Decision {
+pub(crate) struct Decision {
     /// Whether it is.
     pub allowed: bool,
     /// The rule that allows it, or why rules could not be asked. May be empty.
@@ -26,7 +26,7 @@ pub struct Decision {
 
 impl Decision {
     /// Yes.
-    pub fn allowed(reason: String) -> Self {
+    pub(crate) fn allowed(reason: String) -> Self {
         Self {
             allowed: true,
             reason,
@@ -36,7 +36,7 @@ impl Decision {
 
 /// The rules that apply to somebody.
 #[derive(Clone, Debug, Default)]
-pub struct Granted {
+pub(crate) struct Granted {
     /// The rules.
     pub rules: Vec<PolicyRule>,
     /// Bindings to roles that do not exist.
@@ -52,7 +52,7 @@ struct Binding {
 
 /// Roles and bindings, found by what they are asked for.
 #[derive(Debug, Default)]
-pub struct Policy {
+pub(crate) struct Policy {
     cluster_roles: HashMap<String, Vec<PolicyRule>>,
     /// By namespace and name.
     roles: HashMap<String, BTreeMap<String, Vec<PolicyRule>>>,
@@ -72,7 +72,7 @@ struct Applies<'a> {
 
 impl Policy {
     /// Whether the rules allow something.
-    pub fn decide(&self, identity: &Identity, attributes: &Attributes<'_>) -> Decision {
+    pub(crate) fn decide(&self, identity: &Identity, attributes: &Attributes<'_>) -> Decision {
         let namespace = match attributes {
             Attributes::Resource(wanted) => Some(wanted.namespace),
             Attributes::Path { .. } => None,
@@ -99,7 +99,7 @@ impl Policy {
     }
 
     /// The rules that apply to somebody in a namespace (none: outside of namespaces).
-    pub fn rules_of(&self, identity: &Identity, namespace: Option<&str>) -> Granted {
+    pub(crate) fn rules_of(&self, identity: &Identity, namespace: Option<&str>) -> Granted {
         let mut granted = Granted::default();
         for applies in self.applying(identity, namespace) {
             match self.rules_for(&applies) {
@@ -111,7 +111,12 @@ impl Policy {
     }
 
     /// The rules of a role that a binding in a namespace refers to; none if there is no such role.
-    pub fn rules_of_role(&self, kind: &str, name: &str, namespace: &str) -> Option<&[PolicyRule]> {
+    pub(crate) fn rules_of_role(
+        &self,
+        kind: &str,
+        name: &str,
+        namespace: &str,
+    ) -> Option<&[PolicyRule]> {
         let rules = match kind {
             "ClusterRole" => self.cluster_roles.get(name),
             _ => self.roles.get(namespace)?.get(name),
@@ -148,7 +153,7 @@ impl Policy {
     }
 
     /// Notes what is stored under a key now; keys of other things are ignored.
-    pub fn note(&mut self, key: &str, value: Option<&[u8]>) {
+    pub(crate) fn note(&mut self, key: &str, value: Option<&[u8]>) {
         let Some((resource, rest)) = key
             .strip_prefix(GROUP_PREFIX)
             .and_then(|rest| rest.split_once('/'))

@@ -9,7 +9,7 @@ use super::attributes::{Attributes, Resource};
 const ANY: &str = "*";
 
 /// Whether a rule allows something.
-pub fn allows(rule: &PolicyRule, attributes: &Attributes<'_>) -> bool {
+pub(crate) fn allows(rule: &PolicyRule, attributes: &Attributes<'_>) -> bool {
     match attributes {
         Attributes::Resource(wanted) => {
             has(&rule.verbs, wanted.verb)
@@ -27,7 +27,7 @@ pub fn allows(rule: &PolicyRule, attributes: &Attributes<'_>) -> bool {
 }
 
 /// The rules of somebody who may do everything.
-pub fn everything() -> Vec<PolicyRule> {
+pub(crate) fn everything() -> Vec<PolicyRule> {
     let any = || Some(vec![ANY.to_owned()]);
     vec![
         PolicyRule {
@@ -45,7 +45,7 @@ pub fn everything() -> Vec<PolicyRule> {
 }
 
 /// What `wanted` allows and `held` does not; rules of one verb and one resource each.
-pub fn missing(held: &[PolicyRule], wanted: &[PolicyRule]) -> Vec<PolicyRule> {
+pub(crate) fn missing(held: &[PolicyRule], wanted: &[PolicyRule]) -> Vec<PolicyRule> {
     let parts = wanted.iter().flat_map(parts);
     parts
         .filter(|part| !held.iter().any(|rule| covers(rule, part)))
@@ -53,7 +53,7 @@ pub fn missing(held: &[PolicyRule], wanted: &[PolicyRule]) -> Vec<PolicyRule> {
 }
 
 /// Describes rules for a refusal, those of the same resource together.
-pub fn describe(rules: &[PolicyRule]) -> String {
+pub(crate) fn describe(rules: &[PolicyRule]) -> String {
     let mut together: BTreeMap<String, PolicyRule> = BTreeMap::new();
     for rule in rules {
         let alone = PolicyRule {
@@ -89,7 +89,7 @@ fn describe_one(rule: &PolicyRule) -> String {
 }
 
 /// A list as the real server writes it: `["a" "b"]`.
-pub fn quoted(values: &[String]) -> String {
+pub(crate) fn quoted(values: &[String]) -> String {
     let values: Vec<String> = values.iter().map(|value| format!("{value:?}")).collect();
     format!("[{}]", values.join(" "))
 }
@@ -209,7 +209,7 @@ mod tests {
     }
 
     /// `verbs groups resources [names]`, or `verbs path paths`.
-    pub fn rule(text: &str) -> PolicyRule {
+    pub(super) fn rule(text: &str) -> PolicyRule {
         let parts: Vec<&str> = text.split(' ').collect();
         let verbs = words(parts[0]).unwrap();
         if parts[1] == "path" {

@@ -17,13 +17,13 @@ use super::AUTHENTICATED;
 use super::signing::{ALGORITHM, SigningKey};
 
 /// What the user names of ServiceAccounts begin with.
-pub const PREFIX: &str = "system:serviceaccount:";
+pub(crate) const PREFIX: &str = "system:serviceaccount:";
 /// The issuer of all tokens, and the audience of those for the API server.
-pub const ISSUER: &str = "https://kubernetes.default.svc.cluster.local";
+pub(crate) const ISSUER: &str = "https://kubernetes.default.svc.cluster.local";
 
 /// An object by its name and uid.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Account {
+pub(crate) struct Account {
     /// The name.
     pub name: String,
     /// The uid; empty if the object was not there when the token was given.
@@ -33,7 +33,7 @@ pub struct Account {
 
 /// Who a token is for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Bound {
+pub(crate) struct Bound {
     /// The namespace.
     pub namespace: String,
     /// The ServiceAccount.
@@ -51,7 +51,7 @@ pub struct Bound {
 
 /// Somebody who is known by a token.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Known {
+pub(crate) struct Known {
     /// Who it is.
     pub identity: Arc<Identity>,
     /// For which of the wanted audiences the token is.
@@ -60,7 +60,7 @@ pub struct Known {
 
 /// Why a token is nobody's.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unknown {
+pub(crate) enum Unknown {
     /// The server does not know the token.
     #[error("invalid bearer token")]
     Token,
@@ -84,18 +84,18 @@ struct Claims {
 
 /// Gives and checks tokens.
 #[derive(Debug)]
-pub struct ServiceAccounts {
+pub(crate) struct ServiceAccounts {
     key: SigningKey,
 }
 
 impl ServiceAccounts {
     /// Tokens are signed by this key.
-    pub fn new(key: SigningKey) -> Self {
+    pub(crate) fn new(key: SigningKey) -> Self {
         Self { key }
     }
 
     /// The key by which others know the tokens, as a JSON Web Key.
-    pub fn public_key(&self) -> serde_json::Value {
+    pub(crate) fn public_key(&self) -> serde_json::Value {
         self.key.jwk()
     }
 
@@ -103,7 +103,7 @@ impl ServiceAccounts {
     ///
     /// # Errors
     /// 500 if it cannot be signed.
-    pub fn issue(
+    pub(crate) fn issue(
         &self,
         bound: Bound,
         audiences: Vec<String>,
@@ -132,7 +132,7 @@ impl ServiceAccounts {
     ///
     /// # Errors
     /// 500 if the storage does not work.
-    pub async fn verify(
+    pub(crate) async fn verify(
         &self,
         storage: &dyn Storage,
         token: &str,
@@ -229,7 +229,7 @@ fn identity(claims: &Claims) -> Identity {
 }
 
 /// The groups of the ServiceAccounts of a namespace.
-pub fn groups(namespace: &str) -> Vec<String> {
+pub(super) fn groups(namespace: &str) -> Vec<String> {
     vec![
         "system:serviceaccounts".to_owned(),
         format!("system:serviceaccounts:{namespace}"),

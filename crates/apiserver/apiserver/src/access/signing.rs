@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 /// The algorithm of the tokens.
-pub const ALGORITHM: Algorithm = Algorithm::ES256;
+pub(super) const ALGORITHM: Algorithm = Algorithm::ES256;
 
 /// A key cannot sign tokens.
 #[derive(Debug, thiserror::Error)]
@@ -35,7 +35,7 @@ pub enum SigningKeyError {
 
 /// Signs tokens, and knows those that it signed.
 #[derive(Clone)]
-pub struct SigningKey {
+pub(crate) struct SigningKey {
     /// Names the key in tokens.
     pub id: String,
     /// The private half.
@@ -59,7 +59,7 @@ impl SigningKey {
     ///
     /// # Errors
     /// If it is something else.
-    pub fn from_pem(pem: &str) -> std::result::Result<Self, SigningKeyError> {
+    pub(crate) fn from_pem(pem: &str) -> std::result::Result<Self, SigningKeyError> {
         let der =
             PrivatePkcs8KeyDer::from_pem_slice(pem.as_bytes()).map_err(SigningKeyError::Pem)?;
         Self::from_der(der.secret_pkcs8_der())
@@ -71,11 +71,7 @@ impl SigningKey {
         let pair = pair(der).map_err(|_| SigningKeyError::Curve)?;
         let public = pair.public_key().as_ref();
         Ok(Self {
-            id: Sha256::digest(public)
-                .iter()
-                .take(8)
-                .map(|byte| format!("{byte:02x}"))
-                .collect(),
+            id: hex::encode(&Sha256::digest(public)[..8]),
             private: EncodingKey::from_ec_der(der),
             public: DecodingKey::from_ec_der(public),
             // One byte says that both coordinates follow.
@@ -85,7 +81,7 @@ impl SigningKey {
     }
 
     /// The public half as a JSON Web Key (RFC 7517).
-    pub fn jwk(&self) -> Value {
+    pub(crate) fn jwk(&self) -> Value {
         let [x, y] = &self.point;
         json!({
             "use": "sig", "kty": "EC", "kid": self.id, "crv": "P-256", "alg": "ES256",

@@ -25,13 +25,13 @@ pub enum TokenFileError {
 
 /// Tokens that are known from the start, as digests, and whose they are.
 #[derive(Clone, Debug, Default)]
-pub struct Tokens {
+pub(crate) struct Tokens {
     known: HashMap<[u8; 32], Arc<Identity>>,
 }
 
 impl Tokens {
     /// Knows one more token.
-    pub fn add(&mut self, token: &str, user: &str, uid: &str, groups: &[&str]) {
+    pub(crate) fn add(&mut self, token: &str, user: &str, uid: &str, groups: &[&str]) {
         let mut groups: Vec<String> = groups.iter().map(|group| (*group).to_owned()).collect();
         if groups.iter().all(|group| group != AUTHENTICATED) {
             groups.push(AUTHENTICATED.to_owned());
@@ -50,7 +50,7 @@ impl Tokens {
     ///
     /// # Errors
     /// If a line is something else.
-    pub fn add_file(&mut self, text: &str) -> Result<(), TokenFileError> {
+    pub(crate) fn add_file(&mut self, text: &str) -> Result<(), TokenFileError> {
         let mut reader = csv::ReaderBuilder::new()
             .has_headers(false)
             .flexible(true)
@@ -74,7 +74,7 @@ impl Tokens {
 
     /// Whose token this is. Digests are compared, so that the time it takes says nothing about
     /// the tokens.
-    pub fn find(&self, token: &str) -> Option<Arc<Identity>> {
+    pub(crate) fn find(&self, token: &str) -> Option<Arc<Identity>> {
         self.known.get(&digest(token)).cloned()
     }
 }

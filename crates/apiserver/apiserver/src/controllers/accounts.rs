@@ -27,7 +27,7 @@ const DESCRIPTION: &str = "Contains a CA bundle that can be used to verify the k
                            distributions of Kubernetes clusters.";
 
 /// Runs until the server ends. `authority` is the certificate of the server's authority, PEM.
-pub async fn run(api: Arc<Api>, authority: Arc<str>) {
+pub(super) async fn run(api: Arc<Api>, authority: Arc<str>) {
     let mut follower = Follower::of(api.clone(), &[NAMESPACES, ACCOUNTS, MAPS]);
     let mut touched: BTreeSet<String> = BTreeSet::new();
     while let Some(seen) = follower.next(!touched.is_empty()).await {
@@ -64,7 +64,11 @@ fn namespace_to_check(event: &Event) -> Option<&str> {
 ///
 /// # Errors
 /// What the writes say.
-pub async fn furnish(api: &Arc<Api>, namespace: &str, authority: &str) -> Result<(), Status> {
+pub(crate) async fn furnish(
+    api: &Arc<Api>,
+    namespace: &str,
+    authority: &str,
+) -> Result<(), Status> {
     let kind = |plural| api.registry.find("", "v1", plural);
     let (Some(accounts), Some(maps)) = (kind("serviceaccounts"), kind("configmaps")) else {
         return Ok(());

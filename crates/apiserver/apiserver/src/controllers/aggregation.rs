@@ -16,7 +16,7 @@ use super::follow::{Follower, Seen};
 const PREFIX: &str = "rbac.authorization.k8s.io/clusterroles/";
 
 /// Runs until the server ends.
-pub async fn run(api: Arc<Api>) {
+pub(super) async fn run(api: Arc<Api>) {
     let mut follower = Follower::new(api.clone());
     let mut known: BTreeMap<String, Value> = BTreeMap::new();
     let mut failed = false;

@@ -30,7 +30,7 @@ struct Definitions {
 }
 
 /// Runs until the server ends.
-pub async fn run(api: Arc<Api>) {
+pub(crate) async fn run(api: Arc<Api>) {
     let mut follower = Follower::new(api.clone());
     let mut definitions = Definitions::default();
     let mut touched: BTreeSet<String> = BTreeSet::new();
@@ -57,7 +57,7 @@ pub async fn run(api: Arc<Api>) {
 ///
 /// # Errors
 /// If the definitions cannot be read.
-pub async fn load(api: &Api) -> Result<(), Status> {
+pub(crate) async fn load(api: &Api) -> Result<(), Status> {
     let page = api.storage.list(PREFIX, None, None, None).await;
     let page = page?;
     for stored in &page.entries {

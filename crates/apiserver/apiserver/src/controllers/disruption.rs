@@ -23,7 +23,7 @@ const BUDGETS: &str = "policy/poddisruptionbudgets/";
 const DISRUPTION_TIMEOUT: SignedDuration = SignedDuration::from_mins(2);
 
 /// Runs until the server ends.
-pub async fn run(api: Arc<Api>) {
+pub(crate) async fn run(api: Arc<Api>) {
     let mut follower = Follower::of(api.clone(), &[PODS, BUDGETS]);
     let mut namespaces: BTreeSet<String> = BTreeSet::new();
     while let Some(seen) = follower.next(!namespaces.is_empty()).await {

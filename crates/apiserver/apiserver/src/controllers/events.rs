@@ -21,7 +21,7 @@ const EVENTS: &[&str] = &["/events/"];
 struct Ends(VecDeque<(Instant, Arc<str>, Revision)>);
 
 /// Runs until the server ends. An event that is there at the beginning counts as written then.
-pub async fn run(api: Arc<Api>, time_to_live: Duration) {
+pub(super) async fn run(api: Arc<Api>, time_to_live: Duration) {
     let mut follower = Follower::of(api.clone(), EVENTS);
     let mut ends = Ends::default();
     loop {

@@ -11,14 +11,14 @@ use crate::state::Api;
 use nico_apiserver_storage::{Change, Revision, StorageError, Stored};
 
 /// How long to wait before what failed is tried again.
-pub const RETRY: Duration = Duration::from_millis(500);
+pub(crate) const RETRY: Duration = Duration::from_millis(500);
 /// How long a follower waits for more after several writes came at once: to wake all followers costs
 /// as much as many writes. As long as they come one by one, each is seen at once.
 const PAUSE: Duration = Duration::from_millis(5);
 
 /// What happened to a key. Values are parsed by those who need them, as far as they need them.
 #[derive(Debug)]
-pub struct Event {
+pub(crate) struct Event {
     /// The key.
     pub key: Arc<str>,
     /// The revision of the write.
@@ -29,23 +29,23 @@ pub struct Event {
 
 impl Event {
     /// What was there.
-    pub fn before<T: DeserializeOwned>(&self) -> Option<T> {
+    pub(crate) fn before<T: DeserializeOwned>(&self) -> Option<T> {
         parse(self.before.as_ref())
     }
 
     /// What is there.
-    pub fn after<T: DeserializeOwned>(&self) -> Option<T> {
+    pub(crate) fn after<T: DeserializeOwned>(&self) -> Option<T> {
         parse(self.after.as_ref())
     }
 
     /// Whether the key has a value now.
-    pub fn is_there(&self) -> bool {
+    pub(crate) fn is_there(&self) -> bool {
         self.after.is_some()
     }
 
     /// An event for tests.
     #[cfg(test)]
-    pub fn new(
+    pub(crate) fn new(
         key: &str,
         before: Option<&serde_json::Value>,
         after: Option<&serde_json::Value>,
@@ -66,7 +66,7 @@ fn parse<T: DeserializeOwned>(bytes: Option<&Bytes>) -> Option<T> {
 
 /// What a follower sees next.
 #[derive(Debug)]
-pub enum Seen {
+pub(crate) enum Seen {
     /// Everything there is: at the beginning, and after changes were missed.
     Everything(Vec<Event>),
     /// What changed; nothing, if it is only time to try again.
@@ -75,7 +75,7 @@ pub enum Seen {
 
 /// Follows all keys, or those that begin with one of some prefixes.
 #[derive(Debug)]
-pub struct Follower {
+pub(crate) struct Follower {
     api: Arc<Api>,
     prefixes: &'static [&'static str],
     seen: Option<Revision>,
@@ -87,13 +87,13 @@ pub struct Follower {
 
 impl Follower {
     /// Follows all keys. Begins with everything there is.
-    pub fn new(api: Arc<Api>) -> Self {
+    pub(crate) fn new(api: Arc<Api>) -> Self {
         Self::of(api, &[""])
     }
 
     /// Follows the keys with these prefixes, of which none begins with another. Begins with
     /// everything there is.
-    pub fn of(api: Arc<Api>, prefixes: &'static [&'static str]) -> Self {
+    pub(crate) fn of(api: Arc<Api>, prefixes: &'static [&'static str]) -> Self {
         Self {
             api,
             prefixes,
@@ -105,7 +105,7 @@ impl Follower {
 
     /// Lets it see every change at once, also when there are many.
     #[cfg(feature = "simulation")]
-    pub fn at_once(self) -> Self {
+    pub(crate) fn at_once(self) -> Self {
         Self {
             is_patient: false,
             ..self
@@ -114,7 +114,7 @@ impl Follower {
 
     /// Waits for what comes next, but not long if something is to be tried again; none when the
     /// server ends. Cancelling loses nothing.
-    pub async fn next(&mut self, try_again: bool) -> Option<Seen> {
+    pub(crate) async fn next(&mut self, try_again: bool) -> Option<Seen> {
         loop {
             let shutdown = self.api.shutdown.clone();
             let step = tokio::select! {

@@ -6,18 +6,18 @@
 
 mod accounts;
 mod aggregation;
-pub mod definitions;
-pub mod disruption;
+pub(crate) mod definitions;
+pub(crate) mod disruption;
 mod events;
-pub mod follow;
+pub(crate) mod follow;
 mod garbage;
-pub mod names;
+pub(crate) mod names;
 mod namespaces;
 mod nodes;
 mod protection;
 mod quotas;
-pub mod recorder;
-pub mod roles;
+pub(crate) mod recorder;
+pub(crate) mod roles;
 mod volumes;
 
 use std::sync::Arc;
@@ -27,11 +27,11 @@ use tokio_util::task::TaskTracker;
 
 use crate::state::Api;
 
-pub use accounts::furnish;
+pub(crate) use accounts::furnish;
 
 /// How controllers are to behave.
 #[derive(Clone, Copy, Debug)]
-pub struct Settings {
+pub(crate) struct Settings {
     /// How long an Event is kept after its last write.
     pub event_ttl: Duration,
     /// How long a Node may be silent.
@@ -49,7 +49,7 @@ impl Default for Settings {
 }
 
 /// Starts all controllers. `authority` is the certificate of the server's authority, PEM.
-pub fn start(api: &Arc<Api>, tasks: &TaskTracker, settings: Settings, authority: &str) {
+pub(crate) fn start(api: &Arc<Api>, tasks: &TaskTracker, settings: Settings, authority: &str) {
     tasks.spawn(accounts::run(api.clone(), authority.into()));
     tasks.spawn(aggregation::run(api.clone()));
     tasks.spawn(definitions::run(api.clone()));

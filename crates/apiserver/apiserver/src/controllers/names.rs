@@ -12,7 +12,7 @@ const LONGEST_PREFIX: usize = 58;
 
 /// A name of at most 63 characters: the beginning, cut, and five characters that follow from the
 /// seeds.
-pub fn name<'a>(prefix: &str, seeds: impl IntoIterator<Item = &'a str>) -> String {
+pub(crate) fn name<'a>(prefix: &str, seeds: impl IntoIterator<Item = &'a str>) -> String {
     let mut name: String = prefix.chars().take(LONGEST_PREFIX).collect();
     name.push_str(&word(seeds, 5));
     name
@@ -20,7 +20,7 @@ pub fn name<'a>(prefix: &str, seeds: impl IntoIterator<Item = &'a str>) -> Strin
 
 /// The hash of a pod template: ten characters. The order of its fields does not matter.
 #[cfg(feature = "simulation")]
-pub fn template_hash(template: &Value) -> String {
+pub(crate) fn template_hash(template: &Value) -> String {
     let mut template = template.clone();
     if let Some(labels) = template["metadata"]["labels"].as_object_mut() {
         labels.shift_remove("pod-template-hash");

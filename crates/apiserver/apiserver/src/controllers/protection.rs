@@ -19,7 +19,7 @@ const VOLUMES: &str = "/persistentvolumes/";
 const PODS: &str = "/pods/";
 
 /// Runs until the server ends.
-pub async fn run(api: Arc<Api>) {
+pub(super) async fn run(api: Arc<Api>) {
     let mut follower = Follower::of(api.clone(), &[CLAIMS, VOLUMES, PODS]);
     let mut held = BTreeSet::new();
     let mut failed = false;

@@ -15,7 +15,7 @@ use super::follow::{Event, Follower, Seen};
 const QUOTAS: &str = "/resourcequotas/";
 
 /// Runs until the server ends.
-pub async fn run(api: Arc<Api>) {
+pub(super) async fn run(api: Arc<Api>) {
     let mut follower = Follower::new(api.clone());
     // By key; the objects as they were last written.
     let mut quotas: BTreeMap<Arc<str>, Value> = BTreeMap::new();

@@ -12,7 +12,7 @@ use super::names;
 
 /// What is said about an object.
 #[derive(Clone, Copy, Debug)]
-pub struct Notice<'a> {
+pub(crate) struct Notice<'a> {
     /// Who says it.
     pub component: &'a str,
     /// `Normal` or `Warning`.
@@ -25,7 +25,7 @@ pub struct Notice<'a> {
 
 /// Records an Event about an object. `about` is a reference as Events have it, with the
 /// resourceVersion if that is known. It is no failure if this does not work: nothing depends on it.
-pub async fn record(api: &Arc<Api>, about: Value, notice: Notice<'_>) {
+pub(crate) async fn record(api: &Arc<Api>, about: Value, notice: Notice<'_>) {
     let Some(events) = api.registry.find("", "v1", "events") else {
         return;
     };

@@ -17,7 +17,7 @@ const RETRY: Duration = Duration::from_millis(500);
 ///
 /// # Errors
 /// If the storage does not work.
-pub async fn create(api: &Arc<Api>) -> Result<(), Status> {
+pub(crate) async fn create(api: &Arc<Api>) -> Result<(), Status> {
     for object in roles_and_bindings() {
         let plural = match object["kind"].as_str() {
             Some("ClusterRole") => "clusterroles",
@@ -36,7 +36,7 @@ pub async fn create(api: &Arc<Api>) -> Result<(), Status> {
 
 /// Follows roles and bindings until the server ends. `seen` is the revision up to which they are
 /// known.
-pub async fn follow(api: Arc<Api>, mut seen: Revision) {
+pub(crate) async fn follow(api: Arc<Api>, mut seen: Revision) {
     loop {
         let step = tokio::select! {
             () = api.shutdown.cancelled() => return,
@@ -64,7 +64,7 @@ pub async fn follow(api: Arc<Api>, mut seen: Revision) {
 ///
 /// # Errors
 /// If the storage does not work.
-pub async fn load(api: &Api) -> Result<Revision, StorageError> {
+pub(crate) async fn load(api: &Api) -> Result<Revision, StorageError> {
     let page = api.storage.list(GROUP_PREFIX, None, None, None).await?;
     api.access.replace_rules(
         page.entries

@@ -15,7 +15,7 @@ use super::follow::{Follower, Seen};
 const VOLUMES: &str = "/persistentvolumes/";
 
 /// Runs until the server ends.
-pub async fn run(api: Arc<Api>) {
+pub(super) async fn run(api: Arc<Api>) {
     let mut follower = Follower::of(api.clone(), &[VOLUMES]);
     let mut new = BTreeSet::new();
     while let Some(seen) = follower.next(!new.is_empty()).await {

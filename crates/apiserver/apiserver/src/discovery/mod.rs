@@ -1,6 +1,6 @@
 //! Discovery: groups, versions, resources, the version, health, and who issues tokens.
 
-pub mod openid;
+pub(crate) mod openid;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -56,7 +56,11 @@ const MINOR: &str = "36";
 ///
 /// # Errors
 /// 404 for groups and versions that are not served.
-pub fn document(registry: &Registry, target: &Target, request: &Request) -> Result<Answer, Status> {
+pub(crate) fn document(
+    registry: &Registry,
+    target: &Target,
+    request: &Request,
+) -> Result<Answer, Status> {
     let groups = registry.groups();
     let accept = request.header(&http::header::ACCEPT);
     let aggregates = matches!(target, Target::CoreVersions | Target::Groups);
@@ -125,7 +129,7 @@ fn paths(groups: &[Group]) -> Vec<String> {
 }
 
 /// `/version`.
-pub fn version() -> Value {
+pub(crate) fn version() -> Value {
     json!({
         "major": "1",
         "minor": MINOR,
@@ -153,7 +157,7 @@ fn architecture() -> &'static str {
 ///
 /// # Errors
 /// 404 for a check that does not exist.
-pub async fn health(
+pub(crate) async fn health(
     storage: &dyn Storage,
     endpoint: &str,
     check: Option<&str>,

@@ -10,7 +10,7 @@ use crate::response::Answer;
 const KEYS: &str = "/openid/v1/jwks";
 
 /// `/.well-known/openid-configuration`.
-pub fn configuration(request: &Request) -> Answer {
+pub(crate) fn configuration(request: &Request) -> Answer {
     let host = request.header(&http::header::HOST);
     let server = host.map_or_else(|| ISSUER.to_owned(), |host| format!("https://{host}"));
     let document = json!({
@@ -24,7 +24,7 @@ pub fn configuration(request: &Request) -> Answer {
 }
 
 /// `/openid/v1/jwks`.
-pub fn keys(access: &Access) -> Answer {
+pub(crate) fn keys(access: &Access) -> Answer {
     let keys = json!({"keys": [access.accounts().public_key()]});
     Answer::bytes("application/jwk-set+json", keys.to_string())
 }

@@ -29,7 +29,7 @@ pub(crate) struct Window {
 
 impl Window {
     /// Shows everything.
-    pub fn new(inner: Arc<dyn Storage>) -> Self {
+    pub(crate) fn new(inner: Arc<dyn Storage>) -> Self {
         Self {
             inner,
             oldest: AtomicU64::new(0),
@@ -40,7 +40,7 @@ impl Window {
     ///
     /// # Errors
     /// If the storage cannot say which revision is the newest.
-    pub async fn forget(&self) -> Result<(), StorageError> {
+    pub(crate) async fn forget(&self) -> Result<(), StorageError> {
         let now = self.inner.revision().await?;
         self.oldest.fetch_max(now, Ordering::AcqRel);
         Ok(())

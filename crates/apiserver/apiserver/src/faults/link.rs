@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 /// What requests know of the connection that they came on.
 #[derive(Clone, Debug, Default)]
-pub struct Link {
+pub(crate) struct Link {
     cut: CancellationToken,
     reset: Arc<AtomicBool>,
 }
@@ -21,14 +21,14 @@ pub struct Link {
 /// The connection's end of a [`Link`]: a TCP stream that, once the link was reset, is closed with
 /// RST.
 #[derive(Debug)]
-pub struct Socket {
+pub(crate) struct Socket {
     stream: TcpStream,
     reset: Arc<AtomicBool>,
 }
 
 impl Link {
     /// The stream of this link.
-    pub fn socket(&self, stream: TcpStream) -> Socket {
+    pub(crate) fn socket(&self, stream: TcpStream) -> Socket {
         Socket {
             stream,
             reset: self.reset.clone(),
@@ -36,14 +36,14 @@ impl Link {
     }
 
     /// Resets the connection. Whoever awaits this is dropped with it.
-    pub async fn reset(&self) -> Infallible {
+    pub(crate) async fn reset(&self) -> Infallible {
         self.reset.store(true, Ordering::Release);
         self.cut.cancel();
         std::future::pending().await
     }
 
     /// Returns when the connection is to be dropped.
-    pub async fn was_reset(&self) {
+    pub(crate) async fn was_reset(&self) {
         self.cut.cancelled().await;
     }
 }

@@ -12,7 +12,7 @@ use super::rule::{EventType, Verb};
 
 impl Subject {
     /// What a request is.
-    pub fn of(request: &Request, registry: &Registry) -> Self {
+    pub(super) fn of(request: &Request, registry: &Registry) -> Self {
         let path = match path::parse(&request.path) {
             Target::Resource(path) => path,
             _ => ResourcePath::default(),
@@ -36,7 +36,7 @@ impl Subject {
     }
 
     /// What an event is that a watch, which this is, sends as `line`; none for errors.
-    pub fn event(&self, line: &[u8]) -> Option<Self> {
+    pub(super) fn event(&self, line: &[u8]) -> Option<Self> {
         let event: Event = serde_json::from_slice(line).ok()?;
         let object = event.object;
         // In a table, the object is in its only row.

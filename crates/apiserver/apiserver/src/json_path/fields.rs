@@ -3,12 +3,12 @@
 use serde_json::{Value, json};
 
 /// What a path such as `.spec.replicas` leads to.
-pub fn get_path<'a>(object: &'a Value, path: &str) -> Option<&'a Value> {
+pub(crate) fn get_path<'a>(object: &'a Value, path: &str) -> Option<&'a Value> {
     segments(path).try_fold(object, |value, segment| value.get(segment))
 }
 
 /// Sets what a path such as `.spec.replicas` leads to, and makes the objects on the way.
-pub fn set_path(object: &mut Value, path: &str, value: Value) {
+pub(crate) fn set_path(object: &mut Value, path: &str, value: Value) {
     let mut place = object;
     for segment in segments(path) {
         if !place.is_object() {

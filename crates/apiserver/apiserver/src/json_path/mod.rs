@@ -11,11 +11,11 @@ use std::cmp::Ordering;
 
 use serde_json::Value;
 
-pub use fields::{get_path, set_path};
+pub(crate) use fields::{get_path, set_path};
 
 /// A path such as `.status.conditions[?(@.type=="Ready")].status`, ready to be followed.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct JsonPath(Vec<Step>);
+pub(crate) struct JsonPath(Vec<Step>);
 
 #[derive(Clone, Debug, PartialEq)]
 enum Step {
@@ -48,12 +48,12 @@ enum Operand {
 
 impl JsonPath {
     /// The path to a field in fields.
-    pub fn of_fields<const N: usize>(names: [&str; N]) -> Self {
+    pub(crate) fn of_fields<const N: usize>(names: [&str; N]) -> Self {
         Self(names.map(|name| Step::Field(name.to_owned())).to_vec())
     }
 
     /// The first value to which the path leads.
-    pub fn first<'a>(&'a self, object: &'a Value) -> Option<&'a Value> {
+    pub(crate) fn first<'a>(&'a self, object: &'a Value) -> Option<&'a Value> {
         self.all(object)?.into_iter().next()
     }
 

@@ -4,7 +4,7 @@ use super::{JsonPath, Operand, Step};
 
 impl JsonPath {
     /// Reads a path; none if it cannot be read.
-    pub fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut steps = Vec::new();
         let mut rest = text;
         while !rest.is_empty() {

@@ -23,7 +23,7 @@ fn is_old_scaler(kind: &Kind) -> bool {
 }
 
 /// Turns an object of this kind into the form in which it is stored.
-pub fn to_storage<'a>(kind: &Kind, object: &'a Value) -> Cow<'a, Value> {
+pub(crate) fn to_storage<'a>(kind: &Kind, object: &'a Value) -> Cow<'a, Value> {
     if is_old_scaler(kind) {
         return Cow::Owned(autoscaling::to_v2(object));
     }
@@ -42,7 +42,7 @@ pub fn to_storage<'a>(kind: &Kind, object: &'a Value) -> Cow<'a, Value> {
 }
 
 /// Turns a stored object into one of this kind.
-pub fn from_storage(kind: &Kind, object: Value) -> Value {
+pub(crate) fn from_storage(kind: &Kind, object: Value) -> Value {
     let mut object = if is_new_event(kind) {
         let mut event = events::from_core(object);
         if let Value::Object(map) = &mut event {
@@ -66,7 +66,7 @@ pub fn from_storage(kind: &Kind, object: Value) -> Value {
 
 /// Takes out of metadata what stands for fields that this version of the kind does not have. It is there only
 /// where the whole object is.
-pub fn drop_annotated_fields(kind: &Kind, metadata: &mut Value) {
+pub(crate) fn drop_annotated_fields(kind: &Kind, metadata: &mut Value) {
     let fields: &[&str] = if is_old_scaler(kind) {
         autoscaling::ANNOTATED_FIELDS
     } else if kind.is("apps", "DaemonSet") {
@@ -86,7 +86,7 @@ pub fn drop_annotated_fields(kind: &Kind, metadata: &mut Value) {
 }
 
 /// Adds what a built-in type writes even if nobody set it.
-pub fn complete(kind: &Kind, object: &mut Value) {
+pub(crate) fn complete(kind: &Kind, object: &mut Value) {
     if let Source::BuiltIn(built_in) = &kind.source {
         built_in.complete(object);
     }

@@ -9,7 +9,7 @@ use super::finalizers;
 use super::values::items;
 
 /// Marks a definition as going away. Its objects hold it.
-pub fn mark_terminating(crd: &mut Value, now: &str) {
+pub(crate) fn mark_terminating(crd: &mut Value, now: &str) {
     crd["metadata"]["deletionTimestamp"] = now.into();
     let finalizers = &mut crd["metadata"]["finalizers"];
     if !items(finalizers).any(|finalizer| finalizer == finalizers::CUSTOM_RESOURCES) {
@@ -23,7 +23,7 @@ pub fn mark_terminating(crd: &mut Value, now: &str) {
 
 /// How far the deletion of the objects of a definition is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Deletion {
+pub(crate) enum Deletion {
     /// It has not begun.
     Pending,
     /// Some objects are still there.
@@ -36,7 +36,7 @@ pub enum Deletion {
 
 /// Says in the status how far the deletion of the objects of a definition is. When they have gone, they
 /// hold it no longer; something else may.
-pub fn tell_deletion(crd: &mut Value, deletion: &Deletion, now: &str) {
+pub(crate) fn tell_deletion(crd: &mut Value, deletion: &Deletion, now: &str) {
     let never_established = !is_established(crd);
     let (status, reason, message) = match deletion {
         Deletion::Pending => (
@@ -73,13 +73,13 @@ pub fn tell_deletion(crd: &mut Value, deletion: &Deletion, now: &str) {
 }
 
 /// Whether the deletion of the objects of a definition has not begun.
-pub fn is_deletion_pending(crd: &Value) -> bool {
+pub(crate) fn is_deletion_pending(crd: &Value) -> bool {
     let told = condition(&crd["status"], "Terminating");
     told.is_some_and(|told| told["reason"] == "InstanceDeletionPending")
 }
 
 /// Whether a definition is going away as soon as its objects have gone.
-pub fn waits_for_objects(crd: &Value) -> bool {
+pub(crate) fn waits_for_objects(crd: &Value) -> bool {
     let mut finalizers = items(&crd["metadata"]["finalizers"]);
     !crd["metadata"]["deletionTimestamp"].is_null()
         && finalizers.any(|finalizer| finalizer == finalizers::CUSTOM_RESOURCES)

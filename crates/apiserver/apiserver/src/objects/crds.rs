@@ -9,7 +9,7 @@ use super::webhook_clients;
 
 /// A field of `spec.names` that says what another definition of the group has already.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Conflict {
+pub(crate) struct Conflict {
     field: &'static str,
     taken: Vec<String>,
 }
@@ -38,7 +38,7 @@ impl Conflict {
 }
 
 /// The names of a definition that others of its group have.
-pub fn conflicting_names(crd: &Value, others: &[&Value]) -> Vec<Conflict> {
+pub(crate) fn conflicting_names(crd: &Value, others: &[&Value]) -> Vec<Conflict> {
     let names = &crd["spec"]["names"];
     let accepted: Vec<&Value> = others
         .iter()
@@ -78,12 +78,12 @@ pub fn conflicting_names(crd: &Value, others: &[&Value]) -> Vec<Conflict> {
 }
 
 /// Whether the names of a definition were found free.
-pub fn names_accepted(crd: &Value) -> bool {
+pub(crate) fn names_accepted(crd: &Value) -> bool {
     is_true(&crd["status"], "NamesAccepted")
 }
 
 /// Says in the status whether the community has approved a definition in one of its groups.
-pub fn tell_approval(crd: &mut Value, now: &str) {
+pub(crate) fn tell_approval(crd: &mut Value, now: &str) {
     let Some((state, message)) = definitions::approval(crd) else {
         return;
     };
@@ -102,7 +102,7 @@ pub fn tell_approval(crd: &mut Value, now: &str) {
 
 /// Says in the status which names are accepted, and whether the kind is served. What is
 /// established stays so.
-pub fn judge_names(crd: &mut Value, conflicts: &[Conflict], now: &str) {
+pub(crate) fn judge_names(crd: &mut Value, conflicts: &[Conflict], now: &str) {
     let mut accepted = crd["spec"]["names"].clone();
     for conflict in conflicts {
         let was = crd["status"]["acceptedNames"].get(conflict.field).cloned();

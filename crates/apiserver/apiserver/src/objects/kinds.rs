@@ -15,12 +15,12 @@ use crate::status::Cause;
 use super::convert::{complete, to_storage};
 
 /// Fills in what a version's defaults say. Does nothing the second time.
-pub fn apply_defaults(kind: &Kind, object: &mut Value) {
+pub(crate) fn apply_defaults(kind: &Kind, object: &mut Value) {
     kinds::apply_defaults(kind.names(), object);
 }
 
 /// What the server itself puts into a new object, and what it does not take from the client.
-pub fn before_create(kind: &Kind, object: &mut Value) {
+pub(crate) fn before_create(kind: &Kind, object: &mut Value) {
     if kind.has_status() && !kind.behaviour.keeps_status_on_create {
         remove(object, "status");
     }
@@ -48,7 +48,12 @@ pub fn before_create(kind: &Kind, object: &mut Value) {
 
 /// What an update of the object (none) or of a subresource may not change is taken from the old
 /// object.
-pub fn before_update(kind: &Kind, object: &mut Value, old: &Value, subresource: Option<&str>) {
+pub(crate) fn before_update(
+    kind: &Kind,
+    object: &mut Value,
+    old: &Value,
+    subresource: Option<&str>,
+) {
     match subresource {
         Some("status") if kind.custom().is_some() => {
             let status = object.get("status").cloned();
@@ -100,7 +105,7 @@ pub fn before_update(kind: &Kind, object: &mut Value, old: &Value, subresource: 
 }
 
 /// The metadata that a write of the status does not change, but for what no write changes.
-pub fn metadata_without_status(kind: &Kind) -> &'static [&'static str] {
+pub(crate) fn metadata_without_status(kind: &Kind) -> &'static [&'static str] {
     match (kind.group.as_str(), kind.kind.as_str()) {
         ("apps", "Deployment") => &["labels"],
         // Old kubelets spoil them.
@@ -117,7 +122,7 @@ pub fn metadata_without_status(kind: &Kind) -> &'static [&'static str] {
 }
 
 /// What is wrong with an object, metadata aside. `old` is what it was before an update.
-pub fn validate(kind: &Kind, object: &Value, old: Option<&Value>) -> Vec<Cause> {
+pub(crate) fn validate(kind: &Kind, object: &Value, old: Option<&Value>) -> Vec<Cause> {
     if kind.is("apiextensions.k8s.io", "CustomResourceDefinition") {
         return definitions::validate(object, old, validate_schema);
     }
@@ -142,7 +147,7 @@ fn validate_schema(schema: &Value, field: &str) -> Vec<Cause> {
 }
 
 /// What is wrong with a change of the object (none) or of a subresource.
-pub fn validate_update(
+pub(crate) fn validate_update(
     kind: &Kind,
     object: &Value,
     old: &Value,

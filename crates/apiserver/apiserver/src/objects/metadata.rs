@@ -19,7 +19,7 @@ const STANDARD_FINALIZERS: &[&str] = &[
 ];
 /// What is wrong with the metadata of an object within another one, at the path `at`. It needs no
 /// name.
-pub fn validate_embedded_metadata(metadata: &Value, at: &str) -> Vec<Cause> {
+pub(crate) fn validate_embedded_metadata(metadata: &Value, at: &str) -> Vec<Cause> {
     let mut causes = Vec::new();
     for field in ["generateName", "name"] {
         let given = text(&metadata[field]);
@@ -44,7 +44,7 @@ pub fn validate_embedded_metadata(metadata: &Value, at: &str) -> Vec<Cause> {
 }
 
 /// What is wrong with the metadata of a new object.
-pub fn validate_metadata(kind: &Kind, metadata: &Value) -> Vec<Cause> {
+pub(crate) fn validate_metadata(kind: &Kind, metadata: &Value) -> Vec<Cause> {
     let mut causes = name(kind, metadata);
     causes.extend(validate_maps_and_owners(metadata, "metadata"));
     causes.extend(misnamed_finalizers(metadata, "metadata"));
@@ -94,7 +94,7 @@ fn wants_domains(kind: &Kind) -> bool {
 
 /// What is wrong with the metadata of an object that is updated. Kubernetes looks at it twice for
 /// all kinds, then as often as the rules of the kind do, and reports what it finds each time.
-pub fn validate_metadata_update(kind: &Kind, old: &Value, new: &Value) -> Vec<Cause> {
+pub(crate) fn validate_metadata_update(kind: &Kind, old: &Value, new: &Value) -> Vec<Cause> {
     let (old, new) = (&old["metadata"], &new["metadata"]);
     let own = own_looks(kind);
     [
@@ -246,7 +246,7 @@ fn version(api_version: &str) -> &str {
 
 /// Keeps one of each owner reference; returns what to warn of if there were more. Those of a patched
 /// object are found later than others, and the warning says so.
-pub fn drop_repeated_owners(metadata: &mut Value, is_patched: bool) -> Option<String> {
+pub(crate) fn drop_repeated_owners(metadata: &mut Value, is_patched: bool) -> Option<String> {
     let owners = metadata.get_mut("ownerReferences")?.as_array_mut()?;
     let mut kept: Vec<Value> = Vec::new();
     let mut repeated: Vec<String> = Vec::new();

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::identity::Identity;
 
 /// A new request says who made it, whatever it claims itself.
-pub fn note_requester(request: &mut Value, who: &Identity) {
+pub(crate) fn note_requester(request: &mut Value, who: &Identity) {
     let Some(spec) = request["spec"].as_object_mut() else {
         return;
     };

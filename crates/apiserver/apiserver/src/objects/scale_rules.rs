@@ -7,7 +7,7 @@ use crate::status::Cause;
 
 /// What is wrong where the scale of an object is. `status_only` is whether nothing else was
 /// written.
-pub fn validate(paths: &ScalePaths, object: &Value, status_only: bool) -> Vec<Cause> {
+pub(crate) fn validate(paths: &ScalePaths, object: &Value, status_only: bool) -> Vec<Cause> {
     let wanted = (!status_only).then_some(&paths.spec_replicas);
     let mut causes: Vec<Cause> = wanted
         .into_iter()

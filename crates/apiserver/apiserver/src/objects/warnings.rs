@@ -41,7 +41,7 @@ const STANDARD_FINALIZERS: &[&str] = &[
 ];
 
 /// What every request for a kind is warned of.
-pub fn of_kind(kind: &Kind) -> Option<&'static str> {
+pub(crate) fn of_kind(kind: &Kind) -> Option<&'static str> {
     match (kind.group.as_str(), kind.kind.as_str()) {
         ("", "ComponentStatus") => Some("v1 ComponentStatus is deprecated in v1.19+"),
         ("", "Endpoints") => {
@@ -52,7 +52,7 @@ pub fn of_kind(kind: &Kind) -> Option<&'static str> {
 }
 
 /// What the writer of an object is warned of. `old` is what it was before a change.
-pub fn of_object(kind: &Kind, object: &Value, old: Option<&Value>) -> Vec<String> {
+pub(crate) fn of_object(kind: &Kind, object: &Value, old: Option<&Value>) -> Vec<String> {
     if kind.custom().is_some() {
         let had = |finalizer: &Value| {
             old.is_some_and(|old| items(&old["metadata"]["finalizers"]).any(|it| it == finalizer))

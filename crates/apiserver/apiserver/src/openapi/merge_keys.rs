@@ -10,7 +10,7 @@ use nico_apiserver_schema::{ListType, MergeType, PatchStrategy};
 use super::schemas::REFERENCE;
 
 /// Adds the extensions to the schema `root` and to those that it refers to.
-pub fn annotate(schemas: &mut Map<String, Value>, root: &str, merge_type: &MergeType) {
+pub(super) fn annotate(schemas: &mut Map<String, Value>, root: &str, merge_type: &MergeType) {
     annotate_definition(schemas, root, merge_type, &mut BTreeSet::new());
 }
 

@@ -17,7 +17,7 @@ use crate::status::Status;
 use paths::Dialect;
 
 /// `/openapi/v3`: where the documents of the groups are.
-pub fn v3_index(registry: &Registry, request: &Request) -> Answer {
+pub(crate) fn v3_index(registry: &Registry, request: &Request) -> Answer {
     let mut paths = Map::new();
     for group in registry.groups() {
         for version in &group.versions {
@@ -77,7 +77,7 @@ fn tagged(request: &Request, content_type: &'static str, document: impl Into<Byt
 ///
 /// # Errors
 /// 404 if it is not served.
-pub fn v3(
+pub(crate) fn v3(
     registry: &Registry,
     group: &str,
     version: &str,
@@ -127,7 +127,7 @@ fn v3_document(kinds: &[std::sync::Arc<Kind>]) -> Value {
 ///
 /// # Errors
 /// 406 for clients that take neither JSON nor protocol buffers.
-pub fn v2(registry: &Registry, request: &Request) -> Result<Answer, Status> {
+pub(crate) fn v2(registry: &Registry, request: &Request) -> Result<Answer, Status> {
     let accept = request.header(&http::header::ACCEPT).unwrap_or_default();
     let protobuf = PROTOBUF_WANTED.iter().any(|media| accept.contains(media));
     let json = accept.is_empty() || accept.contains("json") || accept.contains("*/*");

@@ -6,7 +6,7 @@ use crate::registry::Kind;
 
 /// The two versions of OpenAPI.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Dialect {
+pub(super) enum Dialect {
     /// Swagger 2.
     V2,
     /// OpenAPI 3.
@@ -22,7 +22,7 @@ const OPERATIONS: &[(&str, &str, &str)] = &[
 ];
 
 /// Adds the paths of a kind: clients look there for what can be asked.
-pub fn add(kind: &Kind, paths: &mut Map<String, Value>, dialect: Dialect) {
+pub(super) fn add(kind: &Kind, paths: &mut Map<String, Value>, dialect: Dialect) {
     let base = match kind.group.as_str() {
         "" => format!("/api/{}", kind.version),
         group => format!("/apis/{group}/{}", kind.version),

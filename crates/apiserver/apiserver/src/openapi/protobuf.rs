@@ -53,7 +53,7 @@ impl Message {
 }
 
 /// The document.
-pub fn document(document: &Value) -> Vec<u8> {
+pub(super) fn document(document: &Value) -> Vec<u8> {
     let mut message = Message::default();
     message.text(1, &document["swagger"]);
     let mut info = Message::default();

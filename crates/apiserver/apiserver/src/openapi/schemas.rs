@@ -8,11 +8,11 @@ use nico_apiserver_schema::MergeType;
 use super::merge_keys;
 
 /// Where schemas refer to each other.
-pub const REFERENCE: &str = "#/components/schemas/";
+pub(super) const REFERENCE: &str = "#/components/schemas/";
 const OBJECT_META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta";
 
 /// Adds the schema of a kind and all that it refers to.
-pub fn add(kind: &Kind, schemas: &mut Map<String, Value>) {
+pub(super) fn add(kind: &Kind, schemas: &mut Map<String, Value>) {
     let name = name(kind);
     match &kind.source {
         Source::BuiltIn(built_in) => {
@@ -92,7 +92,7 @@ const KIND: &str = "Kind is a string value representing the REST resource this o
 const METADATA: &str = "Standard object's metadata.";
 
 /// In OpenAPI 3.0 nothing may stand beside a reference but in `allOf`.
-pub fn wrap_references(schema: &mut Value) {
+pub(super) fn wrap_references(schema: &mut Value) {
     match schema {
         Value::Object(map) => {
             // A field may be called `$ref`; only texts are references.
@@ -112,7 +112,7 @@ pub fn wrap_references(schema: &mut Value) {
 }
 
 /// Rewrites schemas for Swagger 2, which knows references by another path and fewer words.
-pub fn to_v2(schema: &mut Value) {
+pub(super) fn to_v2(schema: &mut Value) {
     match schema {
         Value::Object(map) => {
             if let Some(Value::Array(all)) = map.get("allOf")

@@ -29,14 +29,14 @@ static ALL: LazyLock<Vec<Arc<Kind>>> =
     LazyLock::new(|| table().into_iter().map(|entry| Arc::new(entry.0)).collect());
 
 /// All built-in kinds. The table is made once for the process.
-pub fn all() -> &'static [Arc<Kind>] {
+pub(crate) fn all() -> &'static [Arc<Kind>] {
     &ALL
 }
 
 static SCALE: LazyLock<Arc<Kind>> = LazyLock::new(|| Arc::new(kind::<autoscaling_v1::Scale>().0));
 
 /// The kind of the subresource `scale`, which is served as a part of others only.
-pub fn scale() -> Arc<Kind> {
+pub(crate) fn scale() -> Arc<Kind> {
     SCALE.clone()
 }
 

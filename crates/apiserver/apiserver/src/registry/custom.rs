@@ -14,7 +14,7 @@ use super::{Behaviour, Kind, Source, Subresource, Verbs, priority};
 
 /// What a definition says about one version of its kind.
 #[derive(Debug)]
-pub struct CustomResource {
+pub(crate) struct CustomResource {
     /// Name of the definition.
     pub definition: String,
     /// What it says about all versions.
@@ -42,7 +42,7 @@ pub struct CustomResource {
 
 /// What the kinds of a definition have in common. They are made anew when it changes.
 #[derive(Debug)]
-pub struct Shared {
+pub(crate) struct Shared {
     spec: Value,
     names: Value,
     /// The schemas of all versions that have a usable one, by version: stored objects are in the
@@ -54,7 +54,7 @@ pub struct Shared {
 
 impl Shared {
     /// Reads what a definition says about all versions.
-    pub fn read(definition: &Value) -> Self {
+    pub(crate) fn read(definition: &Value) -> Self {
         let schema = |version: &Value| {
             let schema = Schema::parse(&version["schema"]["openAPIV3Schema"]).ok()?;
             Some((text(&version["name"]), Arc::new(schema)))
@@ -70,14 +70,14 @@ impl Shared {
     }
 
     /// Whether a definition still says the same.
-    pub fn is_of(&self, definition: &Value) -> bool {
+    pub(crate) fn is_of(&self, definition: &Value) -> bool {
         self.spec == definition["spec"] && self.names == *served_names(definition)
     }
 }
 
 /// A printer column.
 #[derive(Clone, Debug)]
-pub struct Column {
+pub(crate) struct Column {
     /// The heading.
     pub name: String,
     /// `string`, `integer`, `number`, `boolean`, `date`.
@@ -94,7 +94,7 @@ pub struct Column {
 
 /// `subresources.scale`.
 #[derive(Clone, Debug)]
-pub struct ScalePaths {
+pub(crate) struct ScalePaths {
     /// Where the wanted replicas are, as `.spec.replicas`.
     pub spec_replicas: String,
     /// Where the replicas are.
@@ -105,7 +105,7 @@ pub struct ScalePaths {
 
 /// `spec.conversion` with the strategy `Webhook`.
 #[derive(Clone, Debug)]
-pub struct ConversionWebhook {
+pub(crate) struct ConversionWebhook {
     /// Where it is called.
     pub url: String,
     /// The version in which objects are stored.
@@ -113,7 +113,7 @@ pub struct ConversionWebhook {
 }
 
 /// The kinds that a definition serves: one for each served version.
-pub fn kinds(definition: &Value, shared: &Arc<Shared>) -> Vec<Kind> {
+pub(crate) fn kinds(definition: &Value, shared: &Arc<Shared>) -> Vec<Kind> {
     items(&definition["spec"]["versions"])
         .filter(|version| version["served"] == true)
         .map(|version| kind(definition, version, shared))
@@ -122,13 +122,13 @@ pub fn kinds(definition: &Value, shared: &Arc<Shared>) -> Vec<Kind> {
 
 /// Whether the objects of a definition are being removed, so that nothing new may be made. When they
 /// are gone and something else still holds the definition, that is over.
-pub fn is_terminating(definition: &Value) -> bool {
+pub(crate) fn is_terminating(definition: &Value) -> bool {
     conditions::is_true(&definition["status"], "Terminating")
 }
 
 /// The names under which a definition is served. Those that clash with others are not accepted;
 /// only the accepted ones are served.
-pub fn served_names(definition: &Value) -> &Value {
+pub(crate) fn served_names(definition: &Value) -> &Value {
     let accepted = &definition["status"]["acceptedNames"];
     let is_judged = accepted["kind"]
         .as_str()

@@ -9,7 +9,7 @@ use super::custom::CustomResource;
 
 /// A kind in one version, as it is served.
 #[derive(Debug)]
-pub struct Kind {
+pub(crate) struct Kind {
     /// API group, empty for the core group.
     pub group: String,
     /// API version, such as `v1`.
@@ -40,7 +40,7 @@ pub struct Kind {
 
 /// Which verbs a resource has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verbs {
+pub(crate) enum Verbs {
     /// All of them.
     All,
     /// All but the deletion of collections.
@@ -53,7 +53,7 @@ pub enum Verbs {
 
 impl Verbs {
     /// The names, sorted.
-    pub fn names(self) -> &'static [&'static str] {
+    pub(crate) fn names(self) -> &'static [&'static str] {
         match self {
             Self::All => &[
                 "create",
@@ -74,14 +74,14 @@ impl Verbs {
     }
 
     /// Whether objects are kept.
-    pub fn is_stored(self) -> bool {
+    pub(crate) fn is_stored(self) -> bool {
         self != Self::CreateOnly
     }
 }
 
 /// A subresource.
 #[derive(Clone, Debug)]
-pub struct Subresource {
+pub(crate) struct Subresource {
     /// Its name in paths.
     pub name: &'static str,
     /// The kind that it takes and gives; none: that of the resource.
@@ -94,7 +94,7 @@ pub struct Subresource {
 
 /// What differs between kinds, beyond their schemas.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Behaviour {
+pub(crate) struct Behaviour {
     /// `metadata.generation` counts changes of the desired state.
     pub generation: bool,
     /// PUT makes a missing object.
@@ -111,7 +111,7 @@ pub struct Behaviour {
 
 /// Where a kind comes from.
 #[derive(Clone, Debug)]
-pub enum Source {
+pub(crate) enum Source {
     /// Part of Kubernetes.
     BuiltIn(Type),
     /// Made by a CustomResourceDefinition.
@@ -120,7 +120,7 @@ pub enum Source {
 
 impl Kind {
     /// `v1`, `apps/v1`.
-    pub fn api_version(&self) -> String {
+    pub(crate) fn api_version(&self) -> String {
         match self.group.as_str() {
             "" => self.version.clone(),
             group => format!("{group}/{}", self.version),
@@ -128,7 +128,7 @@ impl Kind {
     }
 
     /// How messages name the resource: by its plural.
-    pub fn resource_name(&self) -> ResourceName<'_> {
+    pub(crate) fn resource_name(&self) -> ResourceName<'_> {
         ResourceName {
             group: &self.group,
             resource: &self.plural,
@@ -136,7 +136,7 @@ impl Kind {
     }
 
     /// How validation messages name it: by its kind, in the group that it is stored in.
-    pub fn kind_name(&self) -> ResourceName<'_> {
+    pub(crate) fn kind_name(&self) -> ResourceName<'_> {
         ResourceName {
             group: self.storage_group(),
             resource: &self.kind,
@@ -144,24 +144,24 @@ impl Kind {
     }
 
     /// Whether this is `group` and `kind`, in any version.
-    pub fn is(&self, group: &str, kind: &str) -> bool {
+    pub(crate) fn is(&self, group: &str, kind: &str) -> bool {
         self.group == group && self.kind == kind
     }
 
     /// The subresource of this name.
-    pub fn subresource(&self, name: &str) -> Option<&Subresource> {
+    pub(crate) fn subresource(&self, name: &str) -> Option<&Subresource> {
         self.subresources
             .iter()
             .find(|subresource| subresource.name == name)
     }
 
     /// Whether status and the rest are written separately.
-    pub fn has_status(&self) -> bool {
+    pub(crate) fn has_status(&self) -> bool {
         self.subresource("status").is_some()
     }
 
     /// The custom resource's particulars.
-    pub fn custom(&self) -> Option<&CustomResource> {
+    pub(crate) fn custom(&self) -> Option<&CustomResource> {
         match &self.source {
             Source::Custom(custom) => Some(custom),
             Source::BuiltIn(_) => None,
@@ -169,7 +169,7 @@ impl Kind {
     }
 
     /// The names by which the rules of Kubernetes' own kinds are found.
-    pub fn names(&self) -> nico_objects::Kind<'_> {
+    pub(crate) fn names(&self) -> nico_objects::Kind<'_> {
         nico_objects::Kind {
             group: &self.group,
             version: &self.version,
@@ -179,18 +179,18 @@ impl Kind {
 
     /// Whether objects are stored in this version, or in another one that differs in nothing but
     /// its name.
-    pub fn needs_no_webhook(&self) -> bool {
+    pub(crate) fn needs_no_webhook(&self) -> bool {
         let conversion = self.custom().and_then(|custom| custom.conversion.as_ref());
         conversion.is_none_or(|webhook| webhook.storage_version == self.version)
     }
 
     /// The name of the definition that made this kind.
-    pub fn definition(&self) -> Option<&str> {
+    pub(crate) fn definition(&self) -> Option<&str> {
         self.custom().map(|custom| custom.definition.as_str())
     }
 
     /// The group under which objects are stored: events are kept once for both their groups.
-    pub fn storage_group(&self) -> &str {
+    pub(crate) fn storage_group(&self) -> &str {
         match (self.group.as_str(), self.kind.as_str()) {
             ("events.k8s.io", "Event") => "",
             (group, _) => group,
@@ -198,7 +198,7 @@ impl Kind {
     }
 
     /// The version in which objects are stored.
-    pub fn storage_version(&self) -> &str {
+    pub(crate) fn storage_version(&self) -> &str {
         match self.custom() {
             Some(custom) => &custom.storage_version,
             None if self.group == "autoscaling" => "v2",
@@ -207,12 +207,12 @@ impl Kind {
     }
 
     /// What all keys of this resource begin with.
-    pub fn storage_prefix(&self) -> String {
+    pub(crate) fn storage_prefix(&self) -> String {
         format!("{}/{}/", self.storage_group(), self.plural)
     }
 
     /// What the keys of a collection begin with.
-    pub fn collection_prefix(&self, namespace: Option<&str>) -> String {
+    pub(crate) fn collection_prefix(&self, namespace: Option<&str>) -> String {
         match namespace {
             Some(namespace) => format!("{}{namespace}/", self.storage_prefix()),
             None => self.storage_prefix(),
@@ -220,7 +220,7 @@ impl Kind {
     }
 
     /// The key of an object.
-    pub fn key(&self, namespace: Option<&str>, name: &str) -> String {
+    pub(crate) fn key(&self, namespace: Option<&str>, name: &str) -> String {
         format!("{}{name}", self.collection_prefix(namespace))
     }
 }

@@ -3,8 +3,8 @@
 //! Built-in kinds are a table ([`builtin`]); custom resources come and go with their
 //! definitions ([`custom`]). Everything else in this crate works on [`Kind`].
 
-pub mod builtin;
-pub mod custom;
+pub(crate) mod builtin;
+pub(crate) mod custom;
 mod kind;
 
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use serde_json::Value;
 
 use custom::Shared;
-pub use kind::{Behaviour, Kind, Source, Subresource, Verbs};
+pub(crate) use kind::{Behaviour, Kind, Source, Subresource, Verbs};
 
 /// Group, version and plural name.
 type Path = (String, String, String);
@@ -44,13 +44,13 @@ const GROUPS: [&str; 20] = [
 
 /// The kinds that are served at the moment.
 #[derive(Debug)]
-pub struct Registry {
+pub(crate) struct Registry {
     kinds: RwLock<Arc<BTreeMap<Path, Arc<Kind>>>>,
 }
 
 impl Registry {
     /// The built-in kinds.
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let kinds = builtin::all()
             .iter()
             .map(|kind| (path(kind), kind.clone()))
@@ -68,14 +68,14 @@ impl Registry {
     }
 
     /// The kind that is served under a group, version and plural name.
-    pub fn find(&self, group: &str, version: &str, plural: &str) -> Option<Arc<Kind>> {
+    pub(crate) fn find(&self, group: &str, version: &str, plural: &str) -> Option<Arc<Kind>> {
         let path = (group.to_owned(), version.to_owned(), plural.to_owned());
         self.snapshot().get(&path).cloned()
     }
 
     /// A kind for each resource that is stored, whichever its version: the preferred one of those
     /// that need no webhook.
-    pub fn stored(&self) -> Vec<Arc<Kind>> {
+    pub(crate) fn stored(&self) -> Vec<Arc<Kind>> {
         let mut stored: BTreeMap<String, Arc<Kind>> = BTreeMap::new();
         for kind in self
             .snapshot()
@@ -97,14 +97,14 @@ impl Registry {
     }
 
     /// The kind that an `apiVersion` and a `kind` name.
-    pub fn of_kind(&self, api_version: &str, name: &str) -> Option<Arc<Kind>> {
+    pub(crate) fn of_kind(&self, api_version: &str, name: &str) -> Option<Arc<Kind>> {
         let named = |kind: &&Arc<Kind>| kind.kind == name && kind.api_version() == api_version;
         self.snapshot().values().find(named).cloned()
     }
 
     /// The kind that a definition makes, in a version that is served and needs no webhook if there
     /// is one.
-    pub fn of_definition(&self, definition: &str) -> Option<Arc<Kind>> {
+    pub(crate) fn of_definition(&self, definition: &str) -> Option<Arc<Kind>> {
         let snapshot = self.snapshot();
         let made = |kind: &&Arc<Kind>| kind.definition() == Some(definition);
         let made = snapshot.values().filter(made);
@@ -114,7 +114,7 @@ impl Registry {
     /// Every group with its versions, the preferred version first, and their kinds by plural name.
     /// Those of custom resources are last: clients take a name that is not unique for what comes
     /// first.
-    pub fn groups(&self) -> Vec<Group> {
+    pub(crate) fn groups(&self) -> Vec<Group> {
         let mut groups: Vec<Group> = Vec::new();
         for kind in self.snapshot().values() {
             let group = match groups.iter_mut().find(|group| group.name == kind.group) {
@@ -151,7 +151,7 @@ impl Registry {
 
     /// Serves the kinds of a definition as it is now. Who watches them is told if that changes more
     /// than whether something new may be made.
-    pub fn serve(&self, name: &str, definition: &Value) {
+    pub(crate) fn serve(&self, name: &str, definition: &Value) {
         let before = self.of_definition(name);
         let before = before.as_ref().and_then(|kind| kind.custom());
         let kept = before.filter(|before| before.shared.is_of(definition));
@@ -169,7 +169,7 @@ impl Registry {
     }
 
     /// Serves the kinds of a definition no longer.
-    pub fn withdraw(&self, name: &str) {
+    pub(crate) fn withdraw(&self, name: &str) {
         if let Some(before) = self.of_definition(name) {
             self.replace(name, Vec::new());
             if let Some(before) = before.custom() {
@@ -191,7 +191,7 @@ impl Registry {
 
 /// An API group.
 #[derive(Debug)]
-pub struct Group {
+pub(crate) struct Group {
     /// The name, empty for the core group.
     pub name: String,
     /// The versions, the preferred one first.
@@ -200,7 +200,7 @@ pub struct Group {
 
 /// A version of an API group.
 #[derive(Debug)]
-pub struct Version {
+pub(crate) struct Version {
     /// The name, such as `v1beta1`.
     pub name: String,
     /// Its kinds, by plural name.

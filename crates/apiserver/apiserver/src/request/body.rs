@@ -14,7 +14,7 @@ const DEPTH: usize = 127;
 
 /// A parsed body.
 #[derive(Clone, Debug)]
-pub struct Document {
+pub(crate) struct Document {
     /// The value; of duplicate fields the last one.
     pub value: Value,
     /// Paths of fields that occur more than once, in the order of the document.
@@ -23,7 +23,7 @@ pub struct Document {
 
 /// A field in its place in a document.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Field {
+pub(crate) struct Field {
     /// Where it is: `spec.ports[0].name`.
     pub path: String,
     /// Whether the same object has had it before.
@@ -34,7 +34,7 @@ pub struct Field {
 ///
 /// # Errors
 /// A text that says where parsing ended.
-pub fn parse(bytes: &[u8], encoding: Encoding) -> Result<Document, String> {
+pub(crate) fn parse(bytes: &[u8], encoding: Encoding) -> Result<Document, String> {
     let duplicates = RefCell::new(Vec::new());
     let note = |path: Path<'_>, repeated| {
         if repeated {
@@ -56,7 +56,7 @@ pub fn parse(bytes: &[u8], encoding: Encoding) -> Result<Document, String> {
 
 /// Every field of a JSON document, in the order of the document, each before what is in it. There
 /// are none if it is no JSON.
-pub fn fields(bytes: &[u8]) -> Vec<Field> {
+pub(crate) fn fields(bytes: &[u8]) -> Vec<Field> {
     let fields = RefCell::new(Vec::new());
     let note = |path: Path<'_>, repeated| {
         let path = path.to_string();

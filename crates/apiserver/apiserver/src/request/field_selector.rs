@@ -9,7 +9,7 @@ use super::selectable_field;
 
 /// All requirements must hold.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct FieldSelector(Vec<Requirement>);
+pub(crate) struct FieldSelector(Vec<Requirement>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Requirement {
@@ -23,7 +23,7 @@ impl FieldSelector {
     ///
     /// # Errors
     /// 400 if it cannot be read, or names a field that the kind does not offer.
-    pub fn parse(text: &str, kind: &Kind) -> Result<Self, Status> {
+    pub(crate) fn parse(text: &str, kind: &Kind) -> Result<Self, Status> {
         let requirements = terms(text)
             .iter()
             .map(|term| requirement(text, term, kind))
@@ -32,7 +32,7 @@ impl FieldSelector {
     }
 
     /// The selector for one name.
-    pub fn name(name: &str) -> Self {
+    pub(crate) fn name(name: &str) -> Self {
         let field = "metadata.name".to_owned();
         Self(vec![Requirement {
             field,
@@ -42,25 +42,25 @@ impl FieldSelector {
     }
 
     /// Both must hold.
-    pub fn and(mut self, other: Self) -> Self {
+    pub(crate) fn and(mut self, other: Self) -> Self {
         self.0.extend(other.0);
         self
     }
 
     /// The value that a field must have, if the selector says it.
-    pub fn required(&self, field: &str) -> Option<&str> {
+    pub(crate) fn required(&self, field: &str) -> Option<&str> {
         let says = |requirement: &&Requirement| requirement.equal && requirement.field == field;
         let requirement = self.0.iter().find(says)?;
         Some(&requirement.value)
     }
 
     /// Whether everything is selected.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Whether an object is selected.
-    pub fn matches(&self, object: &Value) -> bool {
+    pub(crate) fn matches(&self, object: &Value) -> bool {
         self.0.iter().all(|requirement| {
             let value = selectable_field::value(object, &requirement.field);
             (value == requirement.value) == requirement.equal

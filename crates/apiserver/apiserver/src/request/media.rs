@@ -4,7 +4,7 @@ use crate::status::Status;
 
 /// How a body is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Encoding {
+pub(crate) enum Encoding {
     /// `application/json`.
     Json,
     /// `application/yaml`.
@@ -15,7 +15,7 @@ pub enum Encoding {
 
 /// In which form objects are wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Form {
+pub(crate) enum Form {
     /// As they are.
     Object,
     /// As rows of a table.
@@ -28,7 +28,7 @@ pub enum Form {
 
 /// What a client wants to get.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Wanted {
+pub(crate) struct Wanted {
     /// Encoding.
     pub encoding: Encoding,
     /// Form.
@@ -102,7 +102,7 @@ fn encoding(media: &str) -> Option<Encoding> {
 ///
 /// # Errors
 /// 406 if nothing that it accepts can be made.
-pub fn negotiate(accept: Option<&str>) -> Result<Wanted, Status> {
+pub(crate) fn negotiate(accept: Option<&str>) -> Result<Wanted, Status> {
     let Some(accept) = accept.filter(|accept| !accept.trim().is_empty()) else {
         return Ok(Wanted::default());
     };
@@ -136,7 +136,7 @@ pub fn negotiate(accept: Option<&str>) -> Result<Wanted, Status> {
 }
 
 /// The version of aggregated discovery that a client prefers to the plain documents.
-pub fn wants_aggregated(accept: Option<&str>) -> Option<&'static str> {
+pub(crate) fn wants_aggregated(accept: Option<&str>) -> Option<&'static str> {
     clauses(accept.unwrap_or_default())
         .into_iter()
         .find_map(|clause| {
@@ -155,7 +155,7 @@ pub fn wants_aggregated(accept: Option<&str>) -> Option<&'static str> {
 ///
 /// # Errors
 /// 415 if it is neither JSON nor YAML, or the header is broken.
-pub fn object_encoding(content_type: Option<&str>) -> Result<Encoding, Status> {
+pub(crate) fn object_encoding(content_type: Option<&str>) -> Result<Encoding, Status> {
     let mut parts = content_type.unwrap_or_default().split(';').map(str::trim);
     let media = parts.next().unwrap_or_default().to_ascii_lowercase();
     let encoding = match media.as_str() {
@@ -175,7 +175,7 @@ pub fn object_encoding(content_type: Option<&str>) -> Result<Encoding, Status> {
 
 /// The kinds of patches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PatchKind {
+pub(crate) enum PatchKind {
     /// RFC 7386.
     Merge,
     /// RFC 6902.
@@ -190,7 +190,7 @@ pub enum PatchKind {
 ///
 /// # Errors
 /// 415 if it is none.
-pub fn patch_kind(content_type: Option<&str>, custom: bool) -> Result<PatchKind, Status> {
+pub(crate) fn patch_kind(content_type: Option<&str>, custom: bool) -> Result<PatchKind, Status> {
     let media = content_type
         .unwrap_or_default()
         .split(';')

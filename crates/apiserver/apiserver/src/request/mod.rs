@@ -1,16 +1,16 @@
 //! Requests: path, query, headers and body.
 
-pub mod body;
-pub mod field_selector;
-pub mod label_selector;
-pub mod media;
-pub mod options;
-pub mod path;
+pub(crate) mod body;
+pub(crate) mod field_selector;
+pub(crate) mod label_selector;
+pub(crate) mod media;
+pub(crate) mod options;
+pub(crate) mod path;
 mod protobuf;
 mod query;
 mod selectable_field;
-pub mod warnings;
-pub mod yaml;
+pub(crate) mod warnings;
+pub(crate) mod yaml;
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ use warnings::Warnings;
 
 /// A request, read completely.
 #[derive(Debug)]
-pub struct Request {
+pub(crate) struct Request {
     /// The method.
     pub method: Method,
     /// The path, still encoded.
@@ -44,7 +44,7 @@ pub struct Request {
 
 impl Request {
     /// A header's text.
-    pub fn header(&self, name: &http::HeaderName) -> Option<&str> {
+    pub(crate) fn header(&self, name: &http::HeaderName) -> Option<&str> {
         self.headers.get(name).and_then(|value| value.to_str().ok())
     }
 
@@ -52,7 +52,7 @@ impl Request {
     ///
     /// # Errors
     /// 406 if nothing that it accepts can be made.
-    pub fn wanted(&self) -> Result<Wanted, Status> {
+    pub(crate) fn wanted(&self) -> Result<Wanted, Status> {
         let mut wanted = media::negotiate(self.header(&http::header::ACCEPT))?;
         wanted.pretty |= self.is_for_people();
         Ok(wanted)
@@ -69,7 +69,7 @@ impl Request {
     }
 
     /// The field manager of writes that name none: the user agent's product.
-    pub fn default_manager(&self) -> String {
+    pub(crate) fn default_manager(&self) -> String {
         let agent = self.headers.get(http::header::USER_AGENT);
         let agent = agent.map(|agent| String::from_utf8_lossy(agent.as_bytes()));
         let product = agent.as_deref().unwrap_or_default().split('/').next();

@@ -4,11 +4,11 @@ use nico_objects::field_managers;
 
 use crate::status::{Cause, Status};
 
-pub use super::query::Query;
+pub(crate) use super::query::Query;
 
 /// What to do about unknown and duplicate fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FieldValidation {
+pub(crate) enum FieldValidation {
     /// Nothing.
     Ignore,
     /// A warning.
@@ -19,7 +19,7 @@ pub enum FieldValidation {
 
 /// Options of creations, updates and patches.
 #[derive(Clone, Debug)]
-pub struct WriteOptions {
+pub(crate) struct WriteOptions {
     /// Do everything but the write.
     pub dry_run: bool,
     /// Unknown and duplicate fields.
@@ -35,7 +35,7 @@ impl WriteOptions {
     ///
     /// # Errors
     /// 422 with all problems.
-    pub fn read(query: &Query, kind: &str) -> Result<Self, Status> {
+    pub(crate) fn read(query: &Query, kind: &str) -> Result<Self, Status> {
         Self::read_unless(Vec::new(), query, kind)
     }
 
@@ -44,7 +44,7 @@ impl WriteOptions {
     ///
     /// # Errors
     /// 422 with all problems.
-    pub fn of_patch(query: &Query, is_apply: bool) -> Result<Self, Status> {
+    pub(crate) fn of_patch(query: &Query, is_apply: bool) -> Result<Self, Status> {
         let mut causes = Vec::new();
         if is_apply && query.get("fieldManager").is_none() {
             let why = "is required for apply patch";
@@ -90,7 +90,7 @@ impl WriteOptions {
 }
 
 /// `dryRun` knows one value.
-pub fn dry_run_problems(query: &Query) -> Vec<Cause> {
+pub(crate) fn dry_run_problems(query: &Query) -> Vec<Cause> {
     let values = query.all("dryRun");
     if values.iter().all(|value| *value == "All") {
         return Vec::new();
@@ -101,7 +101,7 @@ pub fn dry_run_problems(query: &Query) -> Vec<Cause> {
 
 /// How a list's or a watch's resourceVersion is meant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum VersionMatch {
+pub(crate) enum VersionMatch {
     /// As it was then.
     Exact,
     /// As it was then or later.
@@ -113,7 +113,7 @@ const VERSION_MATCH: &str = "resourceVersionMatch";
 
 /// Options of lists and watches.
 #[derive(Clone, Debug, Default)]
-pub struct ListOptions {
+pub(crate) struct ListOptions {
     /// `labelSelector`, still text.
     pub labels: String,
     /// `fieldSelector`, still text.
@@ -141,7 +141,7 @@ impl ListOptions {
     ///
     /// # Errors
     /// 400 for what cannot be read, 422 for what does not go together.
-    pub fn read(query: &Query, watch: bool) -> Result<Self, Status> {
+    pub(crate) fn read(query: &Query, watch: bool) -> Result<Self, Status> {
         let watch = watch || query.flag("watch") == Some(true);
         let limit = query.number("limit")?;
         let timeout_seconds = query.number("timeoutSeconds")?;
@@ -190,7 +190,7 @@ impl ListOptions {
 /// # Errors
 /// 500 if it is not a number: a real server does not take this for a mistake of the client, but
 /// in lists.
-pub fn version(query: &Query) -> Result<Option<u64>, Status> {
+pub(crate) fn version(query: &Query) -> Result<Option<u64>, Status> {
     let Some(text) = query.get("resourceVersion") else {
         return Ok(None);
     };

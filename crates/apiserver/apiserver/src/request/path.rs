@@ -2,7 +2,7 @@
 
 /// What a path names.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Target {
+pub(crate) enum Target {
     /// A collection, an object or a subresource.
     Resource(ResourcePath),
     /// `/`.
@@ -52,7 +52,7 @@ pub enum Target {
 
 /// A collection, an object or a subresource.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ResourcePath {
+pub(crate) struct ResourcePath {
     /// The group, empty for the core group.
     pub group: String,
     /// The version.
@@ -70,7 +70,7 @@ pub struct ResourcePath {
 }
 
 /// Reads a path.
-pub fn parse(path: &str) -> Target {
+pub(crate) fn parse(path: &str) -> Target {
     let parts: Option<Vec<String>> = path
         .split('/')
         .filter(|part| !part.is_empty())
@@ -149,7 +149,7 @@ fn resource(group: &str, version: &str, parts: &[&str]) -> Target {
 }
 
 /// Undoes percent encoding; none if the result is not UTF-8 or not complete.
-pub fn decode(part: &str) -> Option<String> {
+pub(crate) fn decode(part: &str) -> Option<String> {
     let bytes = part.as_bytes();
     let mut decoded = Vec::with_capacity(bytes.len());
     let mut index = 0;

@@ -7,28 +7,28 @@ use nico_apiserver_schema::is_duration;
 
 /// A decoded query.
 #[derive(Clone, Debug, Default)]
-pub struct Query(pub Vec<(String, String)>);
+pub(crate) struct Query(pub Vec<(String, String)>);
 
 impl Query {
     /// The first value of a parameter; none if it is missing or empty.
-    pub fn get(&self, name: &str) -> Option<&str> {
+    pub(crate) fn get(&self, name: &str) -> Option<&str> {
         self.given(name).filter(|value| !value.is_empty())
     }
 
     /// The first value of a parameter, which may be empty; none if it is missing.
-    pub fn given(&self, name: &str) -> Option<&str> {
+    pub(crate) fn given(&self, name: &str) -> Option<&str> {
         let mut pairs = self.0.iter();
         let pair = pairs.find(|(key, _)| key == name);
         pair.map(|(_, value)| value.as_str())
     }
 
     /// Whether a parameter is there, even without a value.
-    pub fn has(&self, name: &str) -> bool {
+    pub(crate) fn has(&self, name: &str) -> bool {
         self.0.iter().any(|(key, _)| key == name)
     }
 
     /// Every value of a parameter.
-    pub fn all(&self, name: &str) -> Vec<&str> {
+    pub(crate) fn all(&self, name: &str) -> Vec<&str> {
         self.0
             .iter()
             .filter(|(key, _)| key == name)
@@ -37,7 +37,7 @@ impl Query {
     }
 
     /// A boolean as Kubernetes reads it: anything but `false` and `0` is true.
-    pub fn flag(&self, name: &str) -> Option<bool> {
+    pub(crate) fn flag(&self, name: &str) -> Option<bool> {
         let value = self.given(name)?;
         let is_false = value.eq_ignore_ascii_case("false") || value == "0";
         Some(!is_false)
@@ -47,7 +47,7 @@ impl Query {
     ///
     /// # Errors
     /// 400 if it is something else, or nothing.
-    pub fn number(&self, name: &str) -> Result<Option<i64>, Status> {
+    pub(crate) fn number(&self, name: &str) -> Result<Option<i64>, Status> {
         let parse = |text: &str| {
             text.parse().map_err(|error: std::num::ParseIntError| {
                 let why = match error.kind() {
@@ -65,7 +65,7 @@ impl Query {
     ///
     /// # Errors
     /// 400 if it is something else.
-    pub fn check_timeout(&self) -> Result<(), Status> {
+    pub(crate) fn check_timeout(&self) -> Result<(), Status> {
         match self.get("timeout") {
             Some(timeout) if !is_duration(timeout) => Err(Status::bad_request(format!(
                 "invalid timeout specified in the request URL - time: invalid duration {timeout:?}"

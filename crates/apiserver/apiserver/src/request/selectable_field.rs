@@ -110,7 +110,7 @@ fn offer(kind: &Kind) -> Offer {
 ///
 /// # Errors
 /// 400 if not.
-pub fn check(kind: &Kind, field: &str) -> Result<(), Status> {
+pub(super) fn check(kind: &Kind, field: &str) -> Result<(), Status> {
     let refusal = if let Some(custom) = kind.custom() {
         let mut offered = custom.selectable.iter();
         let is_offered = field == NAMESPACE && kind.namespaced
@@ -127,7 +127,7 @@ pub fn check(kind: &Kind, field: &str) -> Result<(), Status> {
 }
 
 /// What a field of an object is compared with: text, and empty if it is missing.
-pub fn value(object: &Value, field: &str) -> String {
+pub(super) fn value(object: &Value, field: &str) -> String {
     let field = match field {
         "source" => return source(object),
         "status.podIP" => return first_address(object),

@@ -12,11 +12,11 @@ const CUT: usize = 256;
 
 /// Texts of `Warning` headers, in the order in which they were found.
 #[derive(Debug, Default)]
-pub struct Warnings(Mutex<Vec<String>>);
+pub(crate) struct Warnings(Mutex<Vec<String>>);
 
 impl Warnings {
     /// Warns of something, once.
-    pub fn add(&self, text: impl Into<String>) {
+    pub(crate) fn add(&self, text: impl Into<String>) {
         let text = text.into();
         let mut texts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if !text.is_empty() && !texts.contains(&text) {
@@ -25,12 +25,12 @@ impl Warnings {
     }
 
     /// Warns of several things.
-    pub fn extend(&self, texts: impl IntoIterator<Item = String>) {
+    pub(crate) fn extend(&self, texts: impl IntoIterator<Item = String>) {
         texts.into_iter().for_each(|text| self.add(text));
     }
 
     /// Writes the headers. Long texts are cut where they are too much together.
-    pub fn write(&self, headers: &mut HeaderMap) {
+    pub(crate) fn write(&self, headers: &mut HeaderMap) {
         let texts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let length = |text: &String| text.chars().count();
         let all_fit = texts.iter().map(length).sum::<usize>() <= MOST;

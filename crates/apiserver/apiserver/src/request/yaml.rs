@@ -11,7 +11,7 @@ use serde_saphyr::Spanned;
 ///
 /// # Errors
 /// What is wrong with it.
-pub fn read<T, F>(bytes: &[u8], read: F) -> Result<T, String>
+pub(crate) fn read<T, F>(bytes: &[u8], read: F) -> Result<T, String>
 where
     F: FnOnce(serde_saphyr::Deserializer<'_, '_>) -> Result<T, serde_saphyr::Error>,
 {
@@ -45,7 +45,7 @@ fn first_document(text: &[u8]) -> &[u8] {
 
 /// What a reader that allows no key twice says: `line 5: key "a" already set in map`. JSON is YAML,
 /// too.
-pub fn repeated_keys(bytes: &[u8]) -> Vec<String> {
+pub(crate) fn repeated_keys(bytes: &[u8]) -> Vec<String> {
     // Here JSON may be indented by tabs, and YAML may not. There are none within JSON's texts.
     let spaced: Vec<u8> = bytes.iter().map(|byte| spaces_only(*byte)).collect();
     let keys: Result<Keys, _> = read(&spaced, |deserializer| Keys::deserialize(deserializer));
@@ -57,7 +57,7 @@ fn spaces_only(byte: u8) -> u8 {
 }
 
 /// A key, which is text in the end, whatever it is in YAML: `010` is the number 8, and so `"8"`.
-pub struct Key(pub String);
+pub(crate) struct Key(pub String);
 
 impl<'de> Deserialize<'de> for Key {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {

@@ -383,7 +383,7 @@ impl From<&StorageError> for Status {
 }
 
 /// The answer to a deletion that removed the object at once.
-pub fn deleted(resource: ResourceName<'_>, name: &str, uid: &str) -> Value {
+pub(crate) fn deleted(resource: ResourceName<'_>, name: &str, uid: &str) -> Value {
     let details = Details {
         name: name.to_owned(),
         group: resource.group.to_owned(),

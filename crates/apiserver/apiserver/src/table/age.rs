@@ -5,7 +5,7 @@ use jiff::Timestamp;
 const UNKNOWN: &str = "<unknown>";
 
 /// How long ago a time was, in at most two units, as kubectl writes it.
-pub fn age(time: &str, now: Timestamp) -> String {
+pub(super) fn age(time: &str, now: Timestamp) -> String {
     let Ok(time) = time.parse::<Timestamp>() else {
         return UNKNOWN.to_owned();
     };
@@ -17,7 +17,7 @@ pub fn age(time: &str, now: Timestamp) -> String {
 }
 
 /// A number of seconds, in at most two units, as kubectl writes it.
-pub fn duration(seconds: i64) -> String {
+pub(super) fn duration(seconds: i64) -> String {
     let (minutes, hours, days) = (seconds / 60, seconds / 3600, seconds / 86400);
     let two = |first: i64, unit: &str, second: i64, smaller: &str| match second {
         0 => format!("{first}{unit}"),

@@ -10,7 +10,7 @@ type Headings = &'static [(&'static str, i64)];
 const NAME_AND_AGE: Headings = &[("Age", 0)];
 
 /// The columns of a kind. The name comes first, but for events, where hardly anybody wants it.
-pub fn columns(kind: &Kind) -> Vec<Column> {
+pub(super) fn columns(kind: &Kind) -> Vec<Column> {
     let format = if kind.is("autoscaling", "Scale") {
         ""
     } else {
@@ -49,7 +49,7 @@ pub fn columns(kind: &Kind) -> Vec<Column> {
 }
 
 /// Whether the name is the last column.
-pub fn names_come_last(kind: &Kind) -> bool {
+pub(super) fn names_come_last(kind: &Kind) -> bool {
     kind.kind == "Event" && kind.custom().is_none()
 }
 
@@ -70,7 +70,7 @@ fn value_kind(kind: &str, heading: &str) -> &'static str {
 }
 
 /// The headings of a built-in kind after its name.
-pub fn headings(group: &str, kind: &str) -> Headings {
+pub(super) fn headings(group: &str, kind: &str) -> Headings {
     match (group, kind) {
         ("", "ConfigMap") => &[("Data", 0), ("Age", 0)],
         ("", "Secret") => &[("Type", 0), ("Data", 0), ("Age", 0)],

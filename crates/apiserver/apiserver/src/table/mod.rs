@@ -18,7 +18,7 @@ use crate::status::Status;
 ///
 /// # Errors
 /// 400 for another `include`.
-pub fn render(
+pub(crate) fn render(
     kind: &Kind,
     value: &Value,
     include: Option<&str>,
@@ -68,7 +68,7 @@ pub fn render(
 ///
 /// # Errors
 /// 400 if it is none of `Metadata`, `Object` and `None`.
-pub fn included(include: Option<&str>) -> Result<&str, Status> {
+pub(crate) fn included(include: Option<&str>) -> Result<&str, Status> {
     let include = include.unwrap_or("Metadata");
     if ["Metadata", "Object", "None"].contains(&include) {
         return Ok(include);

@@ -10,7 +10,7 @@ use crate::identity::Identity;
 
 /// The identity in a certificate that the server's authority has signed: the user is the common
 /// name, the groups are the organizations.
-pub fn from_certificate(certificate: &CertificateDer<'_>) -> Option<Identity> {
+pub(super) fn from_certificate(certificate: &CertificateDer<'_>) -> Option<Identity> {
     let digest = Sha256::digest(certificate);
     let (_, certificate) = x509_parser::parse_x509_certificate(certificate).ok()?;
     let subject = certificate.subject();
@@ -20,7 +20,7 @@ pub fn from_certificate(certificate: &CertificateDer<'_>) -> Option<Identity> {
         .filter_map(|organization| organization.as_str().ok().map(str::to_owned))
         .collect();
     groups.push(AUTHENTICATED.to_owned());
-    let digest: String = digest.iter().map(|byte| format!("{byte:02x}")).collect();
+    let digest = hex::encode(digest);
     let extra = BTreeMap::from([(
         "authentication.kubernetes.io/credential-id".to_owned(),
         vec![format!("X509SHA256={digest}")],

@@ -67,7 +67,7 @@ struct Kept {
 
 /// A certificate and its key.
 #[derive(Clone)]
-pub struct Pair {
+pub(crate) struct Pair {
     /// PEM.
     pub certificate: String,
     /// PEM.
@@ -83,7 +83,7 @@ impl std::fmt::Debug for Pair {
 }
 
 /// All that a server needs.
-pub struct Certificates {
+pub(crate) struct Certificates {
     /// The authority's certificate, PEM.
     pub authority: String,
     /// The server's.
@@ -107,7 +107,7 @@ impl Certificates {
     ///
     /// # Errors
     /// If a name cannot be in a certificate.
-    pub fn make(names: &[String]) -> Result<Self, CertificateError> {
+    pub(crate) fn make(names: &[String]) -> Result<Self, CertificateError> {
         Self::of(Kept::make()?, names)
     }
 
@@ -116,7 +116,7 @@ impl Certificates {
     ///
     /// # Errors
     /// If a name cannot be in a certificate, or the directory cannot be used.
-    pub fn keep(
+    pub(crate) fn keep(
         directory: &Path,
         names: &[String],
         cipher: Option<&dyn Cipher>,
@@ -179,7 +179,7 @@ impl Certificates {
     ///
     /// # Errors
     /// If the file cannot be written.
-    pub fn keep_server(
+    pub(crate) fn keep_server(
         &mut self,
         file: &Path,
         names: &[String],
@@ -217,7 +217,7 @@ impl Certificates {
     ///
     /// # Errors
     /// If the system has no randomness.
-    pub fn administrator(&self) -> Result<Pair, CertificateError> {
+    pub(crate) fn administrator(&self) -> Result<Pair, CertificateError> {
         self.client(ADMINISTRATOR, &[MASTERS])
     }
 
@@ -225,7 +225,7 @@ impl Certificates {
     ///
     /// # Errors
     /// If a name cannot be in a certificate.
-    pub fn client(&self, user: &str, groups: &[&str]) -> Result<Pair, CertificateError> {
+    pub(crate) fn client(&self, user: &str, groups: &[&str]) -> Result<Pair, CertificateError> {
         // From yesterday, for clocks that are behind.
         self.client_during(
             user,
@@ -238,7 +238,7 @@ impl Certificates {
     ///
     /// # Errors
     /// If a name cannot be in a certificate.
-    pub fn client_during(
+    pub(crate) fn client_during(
         &self,
         user: &str,
         groups: &[&str],
@@ -391,7 +391,7 @@ fn sign(
 }
 
 /// The names that every server has beside those that it is given.
-pub fn usual_names(address: IpAddr) -> Vec<String> {
+pub(crate) fn usual_names(address: IpAddr) -> Vec<String> {
     let mut names: Vec<String> = [
         "localhost",
         "kubernetes",

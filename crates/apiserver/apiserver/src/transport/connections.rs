@@ -6,7 +6,7 @@ use tokio_util::task::TaskTracker;
 
 /// The connections since the last restart.
 #[derive(Debug, Default)]
-pub struct Connections {
+pub(crate) struct Connections {
     current: RwLock<Generation>,
 }
 
@@ -20,7 +20,7 @@ struct Generation {
 impl Connections {
     /// Serves a connection until it ends or is cut. New connections wait while the server
     /// restarts.
-    pub async fn serve(&self, connection: impl Future<Output = ()>) {
+    pub(crate) async fn serve(&self, connection: impl Future<Output = ()>) {
         let (cut, open) = {
             let current = self.current.read().await;
             (current.cut.clone(), current.open.token())
@@ -34,7 +34,7 @@ impl Connections {
 
     /// Cuts all connections. While none is open, does `meanwhile`; only then new ones are served.
     #[cfg(feature = "simulation")]
-    pub async fn restart<T>(&self, meanwhile: impl Future<Output = T>) -> T {
+    pub(crate) async fn restart<T>(&self, meanwhile: impl Future<Output = T>) -> T {
         let mut current = self.current.write().await;
         current.cut.cancel();
         current.open.close();

@@ -6,7 +6,7 @@ use base64::prelude::BASE64_STANDARD;
 use super::certificates::Pair;
 
 /// A kubeconfig with one cluster, one user, and one context. `authority` is PEM.
-pub fn kubeconfig(url: &str, authority: &str, user: &str, client: &Pair) -> String {
+pub(crate) fn kubeconfig(url: &str, authority: &str, user: &str, client: &Pair) -> String {
     let encode = |pem: &str| BASE64_STANDARD.encode(pem);
     // Names may have characters that mean something in YAML, which JSON is part of.
     let user = serde_json::Value::from(user);

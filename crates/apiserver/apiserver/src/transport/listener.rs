@@ -21,7 +21,7 @@ const ACCEPT_RETRY: Duration = Duration::from_millis(50);
 
 /// Serves an API over TLS.
 #[derive(Clone)]
-pub struct Listener {
+pub(crate) struct Listener {
     /// What answers requests.
     pub responder: Responder,
     /// Handles each request before the responder.
@@ -44,7 +44,7 @@ impl std::fmt::Debug for Listener {
 
 impl Listener {
     /// Accepts connections until the server ends.
-    pub async fn run(self, socket: TcpListener) {
+    pub(crate) async fn run(self, socket: TcpListener) {
         let shutdown = self.responder.api.shutdown.clone();
         let admission = Admission::for_this_process();
         loop {

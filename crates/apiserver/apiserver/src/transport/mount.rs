@@ -19,7 +19,7 @@ pub struct Administrator;
 
 /// Routes that authenticate their requests themselves.
 #[derive(Debug)]
-pub struct Mount {
+pub(crate) struct Mount {
     /// The first segments of their paths.
     pub segments: &'static [&'static str],
     /// What answers.
@@ -28,7 +28,7 @@ pub struct Mount {
 
 impl Mount {
     /// Whether a request is for these routes. So is that of a browser for `/`.
-    pub fn takes(&self, request: &Request<Body>) -> bool {
+    pub(crate) fn takes(&self, request: &Request<Body>) -> bool {
         let first = request.uri().path().split('/').nth(1).unwrap_or_default();
         let accepted = request.headers().get(ACCEPT);
         self.segments.contains(&first)
@@ -37,7 +37,7 @@ impl Mount {
     }
 
     /// Answers a request. `connection` is the user of the client certificate.
-    pub async fn respond(
+    pub(crate) async fn respond(
         &self,
         mut request: Request<Body>,
         connection: Option<&Arc<Identity>>,

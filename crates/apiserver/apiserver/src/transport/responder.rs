@@ -25,7 +25,7 @@ const BODY_LIMIT: usize = 3 * 1024 * 1024;
 
 /// Reads requests and has them answered.
 #[derive(Clone, Debug)]
-pub struct Responder {
+pub(crate) struct Responder {
     /// What is served.
     pub api: Arc<Api>,
     /// What goes wrong on purpose.
@@ -42,7 +42,7 @@ impl Responder {
     ///
     /// # Errors
     /// If what comes is not HTTP, or the stream breaks.
-    pub async fn serve(
+    pub(crate) async fn serve(
         &self,
         stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
         connection: Option<&Arc<Identity>>,

@@ -37,7 +37,7 @@ impl ResolvesServerCert for ByName {
 ///
 /// # Errors
 /// If a certificate or key is none, or they do not belong together.
-pub fn server_config(
+pub(crate) fn server_config(
     certificates: &Certificates,
     public: Option<&Pair>,
 ) -> Result<ServerConfig, Box<dyn Error>> {

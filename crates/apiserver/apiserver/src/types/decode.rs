@@ -20,14 +20,14 @@ use super::zero_values::{always_written, is_written, zero};
 
 /// A built-in type. Its shape is compiled when it is first needed, once for the process.
 #[derive(Clone, Copy)]
-pub struct Type {
+pub(crate) struct Type {
     name: fn() -> Cow<'static, str>,
     definitions: fn() -> BTreeMap<String, Value>,
 }
 
 /// What decoding noticed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Decoded {
+pub(crate) struct Decoded {
     /// Paths of fields that the type does not have; they were dropped.
     pub unknown: Vec<String>,
 }
@@ -42,7 +42,7 @@ impl std::fmt::Debug for Type {
 
 impl Type {
     /// The type that `k8s-openapi` describes.
-    pub fn of<T: JsonSchema>() -> Self {
+    pub(crate) fn of<T: JsonSchema>() -> Self {
         Self {
             name: T::schema_name,
             definitions: open_api_definitions::<T>,
@@ -50,12 +50,12 @@ impl Type {
     }
 
     /// The name of its OpenAPI definition, as `io.k8s.api.core.v1.Pod`.
-    pub fn name(&self) -> Cow<'static, str> {
+    pub(crate) fn name(&self) -> Cow<'static, str> {
         (self.name)()
     }
 
     /// Its OpenAPI definition and those that it refers to.
-    pub fn definitions(&self) -> BTreeMap<String, Value> {
+    pub(crate) fn definitions(&self) -> BTreeMap<String, Value> {
         (self.definitions)()
     }
 
@@ -63,7 +63,7 @@ impl Type {
     ///
     /// # Errors
     /// A text that says which value has the wrong type.
-    pub fn decode(&self, value: &mut Value) -> Result<Decoded, String> {
+    pub(crate) fn decode(&self, value: &mut Value) -> Result<Decoded, String> {
         let shapes = self.shapes();
         let mut decoder = Decoder {
             shapes: &shapes,
@@ -74,7 +74,7 @@ impl Type {
     }
 
     /// Adds what is written even if nobody set it.
-    pub fn complete(&self, value: &mut Value) {
+    pub(crate) fn complete(&self, value: &mut Value) {
         let shapes = self.shapes();
         complete(&shapes, value, &Shape::Object(shapes.root.clone()));
     }
@@ -95,7 +95,7 @@ impl Type {
 ///
 /// # Errors
 /// A text that says which value has the wrong type.
-pub fn decode_metadata(metadata: &mut Value) -> Result<Decoded, String> {
+pub(crate) fn decode_metadata(metadata: &mut Value) -> Result<Decoded, String> {
     use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
     Type::of::<ObjectMeta>().decode(metadata)
 }

@@ -4,5 +4,5 @@ mod decode;
 mod shape;
 mod zero_values;
 
-pub use decode::{Type, decode_metadata};
-pub use shape::open_api_definitions;
+pub(crate) use decode::{Type, decode_metadata};
+pub(crate) use shape::open_api_definitions;

@@ -10,7 +10,7 @@ const DEFINITIONS: &str = "#/components/schemas/";
 
 /// What a value may be.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Shape {
+pub(super) enum Shape {
     Any,
     Text,
     Time,
@@ -31,14 +31,14 @@ pub enum Shape {
 
 /// The fields of an object type.
 #[derive(Debug, Default)]
-pub struct Fields {
+pub(super) struct Fields {
     /// Shapes by name.
     pub shapes: BTreeMap<String, Shape>,
 }
 
 /// All object types that are reachable from one.
 #[derive(Debug)]
-pub struct Shapes {
+pub(super) struct Shapes {
     /// The type of the object itself.
     pub root: String,
     /// Fields by type.
@@ -47,7 +47,7 @@ pub struct Shapes {
 
 /// OpenAPI definitions of a type and all that it refers to, by name; references are
 /// `#/components/schemas/NAME`.
-pub fn open_api_definitions<T: JsonSchema + ?Sized>() -> BTreeMap<String, Value> {
+pub(crate) fn open_api_definitions<T: JsonSchema + ?Sized>() -> BTreeMap<String, Value> {
     let settings =
         SchemaSettings::draft2020_12().with(|s| s.definitions_path = "/components/schemas".into());
     let mut generator: SchemaGenerator = settings.into_generator();
@@ -57,7 +57,7 @@ pub fn open_api_definitions<T: JsonSchema + ?Sized>() -> BTreeMap<String, Value>
 
 impl Shapes {
     /// Compiles the type and all that it refers to.
-    pub fn compile(root: &str, definitions: &BTreeMap<String, Value>) -> Self {
+    pub(super) fn compile(root: &str, definitions: &BTreeMap<String, Value>) -> Self {
         let types = definitions
             .iter()
             .filter(|(_, definition)| definition["properties"].is_object())
@@ -70,7 +70,7 @@ impl Shapes {
     }
 
     /// The fields of a type; none if it has no fixed fields.
-    pub fn fields(&self, name: &str) -> Option<&Fields> {
+    pub(super) fn fields(&self, name: &str) -> Option<&Fields> {
         self.types.get(name)
     }
 }

@@ -84,7 +84,7 @@ static ALWAYS_WRITTEN: LazyLock<BTreeMap<&str, Vec<Always>>> = LazyLock::new(|| 
 
 /// A field that is written even if nobody set it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Always {
+pub(super) struct Always {
     /// Its name.
     pub field: &'static str,
     /// Whether nothing is null, and not the zero value.
@@ -101,7 +101,7 @@ impl Always {
     }
 
     /// What is written if nobody set the field; none if that is nothing after all.
-    pub fn unset(&self, shape: &Shape) -> Option<Value> {
+    pub(super) fn unset(&self, shape: &Shape) -> Option<Value> {
         match self.nullable {
             true => Some(Value::Null),
             false => zero(shape),
@@ -110,7 +110,7 @@ impl Always {
 }
 
 /// What Go writes for a value that nobody set; none if that is nothing.
-pub fn zero(shape: &Shape) -> Option<Value> {
+pub(super) fn zero(shape: &Shape) -> Option<Value> {
     match shape {
         Shape::List(_) | Shape::Map(_) | Shape::Base64 => Some(Value::Null),
         Shape::Text => Some("".into()),
@@ -123,14 +123,14 @@ pub fn zero(shape: &Shape) -> Option<Value> {
 }
 
 /// The fields of a type that are always written. The type is named as in OpenAPI.
-pub fn always_written(name: &str) -> &'static [Always] {
+pub(super) fn always_written(name: &str) -> &'static [Always] {
     ALWAYS_WRITTEN
         .get(short(name))
         .map_or(&[], |fields| fields.as_slice())
 }
 
 /// Whether a type tells this value of a field from none.
-pub fn is_written(name: &str, field: &str, shape: &Shape, value: &Value) -> bool {
+pub(super) fn is_written(name: &str, field: &str, shape: &Shape, value: &Value) -> bool {
     let nullable = || {
         let mut always = always_written(name).iter();
         always.any(|always| always.nullable && always.field == field)

@@ -9,14 +9,14 @@ use crate::state::Api;
 use crate::status::Status;
 
 /// Held until a Service is written: nobody else is given what it was given.
-pub type Reserved<'a> = Option<MutexGuard<'a, ()>>;
+pub(super) type Reserved<'a> = Option<MutexGuard<'a, ()>>;
 
 /// Gives a Service what it needs; does nothing to other kinds. `old` is what it was before an
 /// update.
 ///
 /// # Errors
 /// 422 if it asks for what it cannot have, 500 if nothing is free.
-pub async fn reserve<'a>(
+pub(super) async fn reserve<'a>(
     api: &'a Api,
     kind: &Kind,
     service: &mut Value,

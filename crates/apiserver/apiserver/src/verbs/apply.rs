@@ -18,7 +18,7 @@ use super::write::{self, Attempts, Update, WriteError, Written};
 use super::{create, escalation, update};
 
 /// Applies a configuration; makes the object if there is none.
-pub async fn apply(
+pub(super) async fn apply(
     scope: &Scope<'_>,
     name: &str,
     subresource: Option<&str>,

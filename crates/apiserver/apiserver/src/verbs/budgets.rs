@@ -19,7 +19,7 @@ use super::modify;
 ///
 /// # Errors
 /// 429 if the budget has none left, or is not up to date; 500 for more than one budget.
-pub async fn claim(
+pub(crate) async fn claim(
     api: &Arc<Api>,
     namespace: Option<&str>,
     pod: &Value,
@@ -102,14 +102,14 @@ fn lets_unready_go(budget: &Value) -> bool {
 }
 
 /// 429: the budget's status is older than its last change.
-pub fn still_processed(budget: &str) -> Status {
+pub(crate) fn still_processed(budget: &str) -> Status {
     Status::disruption_budget_unsettled(format!(
         "The disruption budget {budget} is still being processed by the server."
     ))
 }
 
 /// The kind of budgets.
-pub fn kind(api: &Api) -> Option<Arc<Kind>> {
+pub(crate) fn kind(api: &Api) -> Option<Arc<Kind>> {
     api.registry.find("policy", "v1", "poddisruptionbudgets")
 }
 
@@ -117,7 +117,7 @@ pub fn kind(api: &Api) -> Option<Arc<Kind>> {
 ///
 /// # Errors
 /// 500 if the storage does not work.
-pub async fn list(api: &Api, kind: &Kind, namespace: &str) -> Result<Vec<Value>, Status> {
+pub(crate) async fn list(api: &Api, kind: &Kind, namespace: &str) -> Result<Vec<Value>, Status> {
     let prefix = kind.collection_prefix(Some(namespace));
     let page = api.storage.list(&prefix, None, None, None).await?;
     page.entries
@@ -127,7 +127,7 @@ pub async fn list(api: &Api, kind: &Kind, namespace: &str) -> Result<Vec<Value>,
 }
 
 /// Whether a pod is ready, and stays.
-pub fn is_ready(pod: &Value) -> bool {
+pub(crate) fn is_ready(pod: &Value) -> bool {
     let conditions = pod["status"]["conditions"]
         .as_array()
         .map_or_default(Vec::as_slice);

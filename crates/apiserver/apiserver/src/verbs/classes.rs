@@ -30,7 +30,7 @@ type Assign = fn(&mut Value, &[Value]) -> Result<(), String>;
 ///
 /// # Errors
 /// 403 if the object names a class that there is not, or says something else than its class.
-pub async fn assign(api: &Api, kind: &Kind, object: &mut Value) -> Result<(), Status> {
+pub(super) async fn assign(api: &Api, kind: &Kind, object: &mut Value) -> Result<(), Status> {
     let steps: &[(&str, Assign)] = match (kind.group.as_str(), kind.kind.as_str()) {
         ("", "Pod") => &[
             (PRIORITY_CLASSES, priorities::prioritize),

@@ -17,7 +17,7 @@ use nico_apiserver_storage::Revision;
 use super::{decode, escalation, write};
 
 /// Makes an object.
-pub async fn create(scope: &Scope<'_>) -> Result<Answer, Status> {
+pub(super) async fn create(scope: &Scope<'_>) -> Result<Answer, Status> {
     let options = WriteOptions::read(&scope.request.query, "CreateOptions")?;
     let mut object = decode::body(&scope.kind, scope.request, options.field_validation)?;
     let name = object["metadata"]["name"]
@@ -71,7 +71,11 @@ fn check_no_version(object: &Value) -> Result<(), Status> {
 ///
 /// # Errors
 /// 400 if it is another one.
-pub fn check_namespace(kind: &Kind, namespace: Option<&str>, object: &Value) -> Result<(), Status> {
+pub(super) fn check_namespace(
+    kind: &Kind,
+    namespace: Option<&str>,
+    object: &Value,
+) -> Result<(), Status> {
     let given = object["metadata"]["namespace"].as_str().unwrap_or_default();
     if !kind.namespaced || given.is_empty() || Some(given) == namespace {
         return Ok(());
@@ -85,7 +89,7 @@ pub fn check_namespace(kind: &Kind, namespace: Option<&str>, object: &Value) -> 
 ///
 /// # Errors
 /// 403.
-pub fn authorize(scope: &Scope<'_>, name: &str) -> Result<(), Status> {
+pub(super) fn authorize(scope: &Scope<'_>, name: &str) -> Result<(), Status> {
     let wanted = Resource {
         verb: "create",
         group: &scope.kind.group,
@@ -118,7 +122,7 @@ struct NamespaceMetadata {
 ///
 /// # Errors
 /// 404 or 403.
-pub async fn admit(scope: &Scope<'_>, name: &str) -> Result<(), Status> {
+pub(super) async fn admit(scope: &Scope<'_>, name: &str) -> Result<(), Status> {
     if scope.kind.custom().is_some_and(|custom| custom.terminating) {
         let why = "create not allowed while custom resource definition is terminating";
         return Err(Status::forbidden(scope.kind.resource_name(), name, why));

@@ -21,7 +21,11 @@ use super::strictness::Complaints;
 ///
 /// # Errors
 /// 400 or 415.
-pub fn body(kind: &Kind, request: &Request, validation: FieldValidation) -> Result<Value, Status> {
+pub(super) fn body(
+    kind: &Kind,
+    request: &Request,
+    validation: FieldValidation,
+) -> Result<Value, Status> {
     let encoding = media::object_encoding(request.header(&http::header::CONTENT_TYPE))?;
     let mut document = parse(kind, &request.body, encoding)?;
     check_type(kind, &document.value)?;
@@ -50,7 +54,11 @@ pub fn body(kind: &Kind, request: &Request, validation: FieldValidation) -> Resu
 ///
 /// # Errors
 /// 400 or 415.
-pub fn other_kind(scope: &Scope<'_>, kind: &str, versions: &[&str]) -> Result<Value, Status> {
+pub(super) fn other_kind(
+    scope: &Scope<'_>,
+    kind: &str,
+    versions: &[&str],
+) -> Result<Value, Status> {
     let encoding = media::object_encoding(scope.request.header(&http::header::CONTENT_TYPE))?;
     let value = parse(&scope.kind, &scope.request.body, encoding)?.value;
     let given_kind = value["kind"].as_str().unwrap_or(kind);
@@ -69,7 +77,11 @@ pub fn other_kind(scope: &Scope<'_>, kind: &str, versions: &[&str]) -> Result<Va
 ///
 /// # Errors
 /// 400.
-pub fn parse(kind: &Kind, bytes: &[u8], encoding: media::Encoding) -> Result<Document, Status> {
+pub(super) fn parse(
+    kind: &Kind,
+    bytes: &[u8],
+    encoding: media::Encoding,
+) -> Result<Document, Status> {
     let unrecognized = |why: String| {
         Status::bad_request(format!(
             "the object provided is unrecognized (must be of type {}): {why}",
@@ -130,7 +142,7 @@ fn check_type(kind: &Kind, value: &Value) -> Result<(), Status> {
 ///
 /// # Errors
 /// 422.
-pub fn check_claimed_type(kind: &Kind, object: &Value) -> Result<(), Status> {
+pub(super) fn check_claimed_type(kind: &Kind, object: &Value) -> Result<(), Status> {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let (given, api_version) = (text(&object["kind"]), text(&object["apiVersion"]));
     let causes: Vec<Cause> = [
@@ -157,7 +169,7 @@ pub fn check_claimed_type(kind: &Kind, object: &Value) -> Result<(), Status> {
 
 /// An object of a kind, and what was noticed about it.
 #[derive(Debug)]
-pub struct Typed {
+pub(super) struct Typed {
     /// The object, with defaults.
     pub object: Value,
     /// Paths of fields that the kind does not have; they were dropped.
@@ -168,7 +180,7 @@ pub struct Typed {
 
 /// Where a value comes from that becomes an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Origin {
+pub(super) enum Origin {
     /// A client has sent it.
     Body,
     /// A patch has made it of an object.
@@ -182,7 +194,7 @@ pub enum Origin {
 ///
 /// # Errors
 /// A text that says which value has the wrong type.
-pub fn object(kind: &Kind, mut object: Value, origin: Origin) -> Result<Typed, String> {
+pub(super) fn object(kind: &Kind, mut object: Value, origin: Origin) -> Result<Typed, String> {
     let cleans = origin != Origin::Apply;
     let unknown = match &kind.source {
         Source::BuiltIn(built_in) => {
@@ -250,7 +262,7 @@ fn custom_object(
 
 /// Holds numbers as Kubernetes does: `2.0` is 2, and what does not fit into 64 bits with a sign
 /// loses its last digits. What is too large to be exact stays a fraction.
-pub fn hold_numbers(value: &mut Value) {
+pub(super) fn hold_numbers(value: &mut Value) {
     const EXACT: f64 = 9_007_199_254_740_992.0;
     match value {
         Value::Array(items) => items.iter_mut().for_each(hold_numbers),

@@ -29,7 +29,7 @@ const ORPHANED_PODS: &str = "child pods are preserved by default when jobs are d
 const IMMORTAL: &[&str] = &["default", "kube-public", "kube-system"];
 
 /// Deletes an object.
-pub async fn delete(scope: &Scope<'_>, name: &str) -> Result<Answer, Status> {
+pub(super) async fn delete(scope: &Scope<'_>, name: &str) -> Result<Answer, Status> {
     let options = DeleteOptions::read(scope.request)?;
     // With a whole collection it goes, in a real cluster too.
     if scope.kind.is("scheduling.k8s.io", "PriorityClass") && objects::is_system_priority(name) {
@@ -66,7 +66,7 @@ fn warn(scope: &Scope<'_>, options: &DeleteOptions) {
 }
 
 /// Deletes what is selected of a collection, or the part of it that the limit allows.
-pub async fn collection(scope: &Scope<'_>) -> Result<Answer, Status> {
+pub(super) async fn collection(scope: &Scope<'_>) -> Result<Answer, Status> {
     let options = DeleteOptions::read(scope.request)?;
     let list_options = ListOptions::read(&scope.request.query, false)?;
     let selection = Selection::read(&list_options, &scope.kind)?;
@@ -96,7 +96,7 @@ pub async fn collection(scope: &Scope<'_>) -> Result<Answer, Status> {
 ///
 /// # Errors
 /// 404, 409 for preconditions, 403 for what cannot be deleted.
-pub async fn delete_object(
+pub(crate) async fn delete_object(
     api: &Arc<Api>,
     kind: &Kind,
     namespace: Option<&str>,
@@ -206,7 +206,7 @@ async fn write_end(
 ///
 /// # Errors
 /// 409.
-pub fn check_preconditions(
+pub(super) fn check_preconditions(
     kind: &Kind,
     name: &str,
     object: &Value,

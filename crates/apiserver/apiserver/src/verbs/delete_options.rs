@@ -10,7 +10,7 @@ use crate::types::Type;
 
 /// What becomes of dependents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Propagation {
+pub(crate) enum Propagation {
     /// They go afterwards.
     Background,
     /// They go first.
@@ -21,7 +21,7 @@ pub enum Propagation {
 
 /// Options of a deletion.
 #[derive(Clone, Debug, Default)]
-pub struct DeleteOptions {
+pub(crate) struct DeleteOptions {
     /// Do everything but the write.
     pub dry_run: bool,
     /// How long the object may take to end, in seconds.
@@ -41,7 +41,7 @@ impl DeleteOptions {
     ///
     /// # Errors
     /// 400 for what cannot be read, 422 for what does not go together.
-    pub fn read(request: &Request) -> Result<Self, Status> {
+    pub(crate) fn read(request: &Request) -> Result<Self, Status> {
         if !request.body.is_empty() {
             return Self::of_body(request);
         }
@@ -93,7 +93,7 @@ impl DeleteOptions {
     ///
     /// # Errors
     /// 422 for what does not go together.
-    pub fn of_value(value: &Value) -> Result<Self, Status> {
+    pub(crate) fn of_value(value: &Value) -> Result<Self, Status> {
         let stages = value["dryRun"].as_array();
         let stages = stages.map_or_default(Vec::as_slice);
         if stages.iter().any(|stage| stage != "All") {

@@ -15,7 +15,7 @@ const GROUP: &str = "rbac.authorization.k8s.io";
 /// # Errors
 /// 403 if the sender would grant more than they have, and may not do so by the verbs `escalate`
 /// or `bind`; 404 for a binding to a role that does not exist.
-pub fn check(scope: &Scope<'_>, old: Option<&Value>, new: &Value) -> Result<(), Status> {
+pub(super) fn check(scope: &Scope<'_>, old: Option<&Value>, new: &Value) -> Result<(), Status> {
     let kind = &*scope.kind;
     let access = &scope.api.access;
     if kind.group != GROUP || access.allows_everything(&scope.request.identity) {

@@ -11,7 +11,7 @@ use crate::status::Status;
 use nico_apiserver_storage::{Revision, Stored};
 
 /// Reads an object.
-pub async fn get(scope: &Scope<'_>, name: &str) -> Result<Answer, Status> {
+pub(super) async fn get(scope: &Scope<'_>, name: &str) -> Result<Answer, Status> {
     if let Some(wanted) = version(&scope.request.query)? {
         let current = scope.api.storage.revision().await;
         check_reached(wanted, current?)?;
@@ -36,7 +36,7 @@ fn check_reached(wanted: Revision, current: Revision) -> Result<(), Status> {
 ///
 /// # Errors
 /// 404 if there is nothing.
-pub async fn read(scope: &Scope<'_>, name: &str) -> Result<(Stored, Value), Status> {
+pub(super) async fn read(scope: &Scope<'_>, name: &str) -> Result<(Stored, Value), Status> {
     let stored = scope
         .api
         .storage

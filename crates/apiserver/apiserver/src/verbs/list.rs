@@ -23,7 +23,7 @@ const SELECTED_PAGE: usize = 500;
 
 /// Which objects of a collection are wanted.
 #[derive(Clone, Debug, Default)]
-pub struct Selection {
+pub(super) struct Selection {
     /// By labels.
     pub labels: LabelSelector,
     /// By fields.
@@ -35,7 +35,7 @@ impl Selection {
     ///
     /// # Errors
     /// 400.
-    pub fn read(options: &ListOptions, kind: &Kind) -> Result<Self, Status> {
+    pub(super) fn read(options: &ListOptions, kind: &Kind) -> Result<Self, Status> {
         Ok(Self {
             labels: LabelSelector::parse(&options.labels)?,
             fields: FieldSelector::parse(&options.fields, kind)?,
@@ -43,12 +43,12 @@ impl Selection {
     }
 
     /// Whether everything is wanted.
-    pub fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.labels.is_empty() && self.fields.is_empty()
     }
 
     /// Whether an object is wanted.
-    pub fn matches(&self, object: &Value) -> bool {
+    pub(super) fn matches(&self, object: &Value) -> bool {
         self.labels.matches(&object["metadata"]["labels"]) && self.fields.matches(object)
     }
 }
@@ -69,7 +69,7 @@ impl Continue {
 }
 
 /// Lists, or watches if the options or the path say so.
-pub async fn list_or_watch(scope: &Scope<'_>) -> Result<Answer, Status> {
+pub(super) async fn list_or_watch(scope: &Scope<'_>) -> Result<Answer, Status> {
     let options = ListOptions::read(&scope.request.query, scope.path.watch)?;
     let mut selection = Selection::read(&options, &scope.kind)?;
     if let Some(name) = &scope.path.name {
@@ -93,7 +93,7 @@ async fn list(
 }
 
 /// Takes what is selected, as much as the options allow, and returns the metadata of the list.
-pub async fn page(
+pub(super) async fn page(
     scope: &Scope<'_>,
     options: &ListOptions,
     selection: &Selection,

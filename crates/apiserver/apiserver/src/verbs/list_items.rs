@@ -11,7 +11,7 @@ use crate::request::media::{Encoding, Form, Wanted};
 use crate::response::Answer;
 
 /// What was selected so far.
-pub struct Items {
+pub(super) struct Items {
     kind: Arc<Kind>,
     kept: Kept,
 }
@@ -25,7 +25,7 @@ enum Kept {
 
 impl Items {
     /// No items, of a list that is wanted in a form.
-    pub fn new(kind: &Arc<Kind>, wanted: Wanted) -> Self {
+    pub(super) fn new(kind: &Arc<Kind>, wanted: Wanted) -> Self {
         let is_sent_as_it_is =
             wanted.form == Form::Object && wanted.encoding != Encoding::Yaml && !wanted.pretty;
         let kept = if is_sent_as_it_is {
@@ -39,7 +39,7 @@ impl Items {
     }
 
     /// Adds an object. Items of built-in kinds do not repeat their type.
-    pub fn push(&mut self, mut object: Value) {
+    pub(super) fn push(&mut self, mut object: Value) {
         if self.kind.custom().is_none()
             && let Some(map) = object.as_object_mut()
         {
@@ -59,7 +59,7 @@ impl Items {
     }
 
     /// The list.
-    pub fn answer(self, metadata: &Value) -> Answer {
+    pub(super) fn answer(self, metadata: &Value) -> Answer {
         let (kind, api_version) = (&self.kind.list_kind, self.kind.api_version());
         match self.kept {
             Kept::Objects(items) => Answer::Object {

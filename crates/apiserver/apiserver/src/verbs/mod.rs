@@ -2,7 +2,7 @@
 
 mod addresses;
 mod apply;
-pub mod budgets;
+pub(crate) mod budgets;
 mod classes;
 mod create;
 mod decode;
@@ -38,18 +38,18 @@ use crate::response::Answer;
 use crate::state::Scope;
 use crate::status::Status;
 
-pub use delete::delete_object;
-pub use delete_options::{DeleteOptions, Propagation};
-pub use scale::replicas;
+pub(crate) use delete::delete_object;
+pub(crate) use delete_options::{DeleteOptions, Propagation};
+pub(crate) use scale::replicas;
 #[cfg(feature = "simulation")]
-pub use write::is_ready_to_go;
-pub use write::modify;
+pub(crate) use write::is_ready_to_go;
+pub(crate) use write::modify;
 
 /// Answers a request for a resource.
 ///
 /// # Errors
 /// The Status to send instead.
-pub async fn answer(scope: Scope<'_>) -> Result<Answer, Status> {
+pub(crate) async fn answer(scope: Scope<'_>) -> Result<Answer, Status> {
     let accept = scope
         .request
         .header(&http::header::ACCEPT)
@@ -171,7 +171,7 @@ fn check_verb(scope: &Scope<'_>, subresource: Option<&str>) -> Result<(), Status
 ///
 /// # Errors
 /// 409 if the name is taken, 422 if the object is not valid.
-pub async fn create_object(
+pub(crate) async fn create_object(
     api: &std::sync::Arc<crate::state::Api>,
     kind: &Kind,
     namespace: Option<&str>,

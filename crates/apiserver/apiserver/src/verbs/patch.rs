@@ -22,7 +22,7 @@ use super::{apply, create, escalation, update};
 
 /// A patch, read but not applied.
 #[derive(Debug)]
-pub struct Patch {
+pub(super) struct Patch {
     /// Its form.
     pub kind: PatchKind,
     /// The document.
@@ -32,7 +32,7 @@ pub struct Patch {
 }
 
 /// Changes an object, or a part of it.
-pub async fn patch(
+pub(super) async fn patch(
     scope: &Scope<'_>,
     name: &str,
     subresource: Option<&str>,
@@ -94,7 +94,7 @@ pub async fn patch(
 ///
 /// # Errors
 /// 400, 415 or 422.
-pub fn read(scope: &Scope<'_>) -> Result<Patch, Status> {
+pub(super) fn read(scope: &Scope<'_>) -> Result<Patch, Status> {
     let content_type = scope.request.header(&http::header::CONTENT_TYPE);
     let kind = media::patch_kind(content_type, scope.kind.custom().is_some())?;
     let options = WriteOptions::of_patch(&scope.request.query, kind == PatchKind::Apply)?;
@@ -132,7 +132,7 @@ pub fn read(scope: &Scope<'_>) -> Result<Patch, Status> {
 ///
 /// # Errors
 /// What is wrong with the patch.
-pub fn patched(patch: &Patch, old: &Value, kind: &Kind) -> Result<Value, Status> {
+pub(super) fn patched(patch: &Patch, old: &Value, kind: &Kind) -> Result<Value, Status> {
     let document = &patch.document.value;
     let result = match patch.kind {
         PatchKind::Json => patches::json(old, document),
@@ -157,7 +157,7 @@ pub fn patched(patch: &Patch, old: &Value, kind: &Kind) -> Result<Value, Status>
 ///
 /// # Errors
 /// 422.
-pub fn decode_patched(
+pub(super) fn decode_patched(
     kind: &Kind,
     request: &Request,
     patch: &Patch,

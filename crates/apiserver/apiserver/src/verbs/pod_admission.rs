@@ -21,7 +21,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 ///
 /// # Errors
 /// 403 without the ServiceAccount.
-pub async fn admit(api: &Api, kind: &Kind, pod: &mut Value) -> Result<(), Status> {
+pub(super) async fn admit(api: &Api, kind: &Kind, pod: &mut Value) -> Result<(), Status> {
     let mirrored = &pod["metadata"]["annotations"]["kubernetes.io/config.mirror"];
     if !kind.is("", "Pod") || !mirrored.is_null() {
         return Ok(());

@@ -11,7 +11,7 @@ const PREEMPTS: &str = "PreemptLowerPriority";
 ///
 /// # Errors
 /// If there is no such class, or the Pod says another priority.
-pub fn prioritize(pod: &mut Value, classes: &[Value]) -> Result<(), String> {
+pub(super) fn prioritize(pod: &mut Value, classes: &[Value]) -> Result<(), String> {
     let spec = &pod["spec"];
     let wanted = spec["priorityClassName"].as_str().unwrap_or_default();
     let class = if wanted.is_empty() {
@@ -55,7 +55,7 @@ pub fn prioritize(pod: &mut Value, classes: &[Value]) -> Result<(), String> {
 ///
 /// # Errors
 /// If there is another.
-pub fn be_the_only_default(class: &mut Value, classes: &[Value]) -> Result<(), String> {
+pub(super) fn be_the_only_default(class: &mut Value, classes: &[Value]) -> Result<(), String> {
     if class["globalDefault"] != true {
         return Ok(());
     }

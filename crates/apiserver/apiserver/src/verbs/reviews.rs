@@ -17,7 +17,7 @@ use crate::status::{Cause, ResourceName, Status};
 use super::{create, decode};
 
 /// Answers the creation of a review.
-pub async fn answer(scope: &Scope<'_>) -> Result<Answer, Status> {
+pub(super) async fn answer(scope: &Scope<'_>) -> Result<Answer, Status> {
     let options = WriteOptions::read(&scope.request.query, "CreateOptions")?;
     let mut value = decode::body(&scope.kind, scope.request, options.field_validation)?;
     create::check_namespace(&scope.kind, scope.namespace(), &value)?;

@@ -11,7 +11,11 @@ use crate::status::Status;
 use super::get;
 
 /// Answers a request for something that only a Node could give.
-pub async fn answer(scope: &Scope<'_>, name: &str, subresource: &str) -> Result<Answer, Status> {
+pub(super) async fn answer(
+    scope: &Scope<'_>,
+    name: &str,
+    subresource: &str,
+) -> Result<Answer, Status> {
     let (_, pod) = get::read(scope, name).await?;
     if subresource != "portforward" {
         let container = scope.request.query.get("container").unwrap_or_default();

@@ -22,7 +22,7 @@ use super::{create, decode, get, patch, update};
 const UNSET: i32 = i32::MIN;
 
 /// Reads or writes a scale.
-pub async fn answer(scope: &Scope<'_>, name: &str) -> Result<Answer, Status> {
+pub(super) async fn answer(scope: &Scope<'_>, name: &str) -> Result<Answer, Status> {
     let kind = &scope.kind;
     let agent = scope.request.default_manager();
     match scope.request.method {
@@ -144,7 +144,7 @@ fn shown(scale: Value) -> Answer {
 }
 
 /// How many replicas an object wants; none if its kind has no scale.
-pub fn replicas(kind: &Kind, object: &Value) -> Option<usize> {
+pub(crate) fn replicas(kind: &Kind, object: &Value) -> Option<usize> {
     kind.subresource("scale")?;
     let (wanted, ..) = paths(kind);
     let wanted = json_path::get_path(object, &wanted).and_then(Value::as_u64);

@@ -25,7 +25,7 @@ const BINDING: ResourceName<'_> = ResourceName {
 };
 
 /// Answers the creation of a Binding by itself, which names its Pod only in the body.
-pub async fn create_binding(scope: &Scope<'_>) -> Result<Answer, Status> {
+pub(super) async fn create_binding(scope: &Scope<'_>) -> Result<Answer, Status> {
     let binding = decode::other_kind(scope, "Binding", &["v1"])?;
     let name = text(&binding["metadata"]["name"]).to_owned();
     let pods = scope.api.registry.find("", "v1", "pods");
@@ -33,7 +33,11 @@ pub async fn create_binding(scope: &Scope<'_>) -> Result<Answer, Status> {
 }
 
 /// Puts a Pod on a Node. `pods` is the kind of Pods.
-pub async fn bind(scope: &Scope<'_>, pods: &Arc<Kind>, name: &str) -> Result<Answer, Status> {
+pub(super) async fn bind(
+    scope: &Scope<'_>,
+    pods: &Arc<Kind>,
+    name: &str,
+) -> Result<Answer, Status> {
     let options = WriteOptions::read(&scope.request.query, "CreateOptions")?;
     let mut binding = decode::other_kind(scope, "Binding", &["v1"])?;
     check_name(&binding, name, "Binding")?;
@@ -130,7 +134,7 @@ fn bound(pod: &Value, binding: &Value) -> Result<Value, Status> {
 }
 
 /// Deletes a Pod if its disruption budgets allow it.
-pub async fn evict(scope: &Scope<'_>, name: &str) -> Result<Answer, Status> {
+pub(super) async fn evict(scope: &Scope<'_>, name: &str) -> Result<Answer, Status> {
     let request = WriteOptions::read(&scope.request.query, "CreateOptions")?;
     let eviction = decode::other_kind(scope, "Eviction", &["policy/v1", "policy/v1beta1"])?;
     check_name(&eviction, name, "Eviction")?;

@@ -14,11 +14,11 @@ const YAML: &str = "yaml: unmarshal errors:\n";
 
 /// Complaints about a document.
 #[derive(Debug, Default)]
-pub struct Complaints(Vec<String>);
+pub(super) struct Complaints(Vec<String>);
 
 impl Complaints {
     /// About the body of a creation or an update. `unknown` are the paths of its unknown fields.
-    pub fn of_body(
+    pub(super) fn of_body(
         kind: &Kind,
         bytes: &[u8],
         encoding: Encoding,
@@ -35,7 +35,7 @@ impl Complaints {
     }
 
     /// About a patch, and the unknown fields of what comes of it.
-    pub fn of_patch(
+    pub(super) fn of_patch(
         kind: &Kind,
         form: PatchKind,
         bytes: &[u8],
@@ -78,7 +78,7 @@ impl Complaints {
     ///
     /// # Errors
     /// All of them in one text, where nothing unknown or duplicate is allowed.
-    pub fn judge(self, validation: FieldValidation) -> Result<Vec<String>, String> {
+    pub(super) fn judge(self, validation: FieldValidation) -> Result<Vec<String>, String> {
         match validation {
             FieldValidation::Ignore => Ok(Vec::new()),
             FieldValidation::Strict if !self.0.is_empty() => Err(self.0.join(", ")),

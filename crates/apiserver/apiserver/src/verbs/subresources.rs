@@ -12,7 +12,7 @@ use super::{get, patch, running, scale, scheduling, token, update};
 ///
 /// # Errors
 /// The Status to send instead.
-pub async fn answer(scope: Scope<'_>, subresource: &str) -> Result<Answer, Status> {
+pub(super) async fn answer(scope: Scope<'_>, subresource: &str) -> Result<Answer, Status> {
     let name = scope.path.name.clone().unwrap_or_default();
     match (subresource, &scope.request.method) {
         ("scale", _) => scale::answer(&scope, &name).await,

@@ -11,7 +11,7 @@ use super::unchanged::same_fields;
 use super::write::Update;
 
 /// Takes away what clients may not set in a new object, so that nobody owns it.
-pub fn wipe_system_fields(object: &mut Value) {
+pub(super) fn wipe_system_fields(object: &mut Value) {
     if let Some(map) = object["metadata"].as_object_mut() {
         for field in [
             "deletionTimestamp",
@@ -27,7 +27,7 @@ pub fn wipe_system_fields(object: &mut Value) {
 }
 
 /// Gives a new object its name, uid and times.
-pub fn prepare_metadata(kind: &Kind, namespace: Option<&str>, object: &mut Value) {
+pub(super) fn prepare_metadata(kind: &Kind, namespace: Option<&str>, object: &mut Value) {
     let metadata = &mut object["metadata"];
     let name = metadata["name"].as_str().unwrap_or_default();
     let prefix = metadata["generateName"].as_str().unwrap_or_default();
@@ -62,7 +62,7 @@ fn generated_name(prefix: &str) -> String {
 ///
 /// # Errors
 /// 409 if it was made for another object or an older version, 422 if it changes what is fixed.
-pub fn check_metadata(update: &Update<'_>) -> Result<(), Status> {
+pub(super) fn check_metadata(update: &Update<'_>) -> Result<(), Status> {
     let Update { kind, old, new, .. } = update;
     if update.uid_is_precondition {
         let uid = old["metadata"]["uid"].as_str().unwrap_or_default();
@@ -81,7 +81,7 @@ pub fn check_metadata(update: &Update<'_>) -> Result<(), Status> {
 ///
 /// # Errors
 /// 409.
-pub fn check_uid(kind: &Kind, name: &str, uid: &str, new: &Value) -> Result<(), Status> {
+pub(super) fn check_uid(kind: &Kind, name: &str, uid: &str, new: &Value) -> Result<(), Status> {
     let wanted = new["metadata"]["uid"].as_str().unwrap_or_default();
     if wanted.is_empty() || wanted == uid {
         return Ok(());
@@ -157,7 +157,7 @@ fn check_version(kind: &Kind, stored: &Stored, old: &Value, new: &Value) -> Resu
 }
 
 /// What only the server sets stays as it was.
-pub fn keep_system_fields(new: &mut Value, old: &Value) {
+pub(super) fn keep_system_fields(new: &mut Value, old: &Value) {
     for field in [
         "name",
         "namespace",
@@ -188,7 +188,12 @@ pub fn keep_system_fields(new: &mut Value, old: &Value) {
 /// The generation counts changes of the desired state: of everything but metadata and status
 /// where the status is written separately, else of everything but metadata. Those who change the
 /// annotations of a Deployment want something, too: its ReplicaSets get them.
-pub fn count_generation(kind: &Kind, new: &mut Value, old: &Value, subresource: Option<&str>) {
+pub(super) fn count_generation(
+    kind: &Kind,
+    new: &mut Value,
+    old: &Value,
+    subresource: Option<&str>,
+) {
     // Nothing of a PriorityClass that counts can change.
     if !kind.behaviour.generation || kind.is("scheduling.k8s.io", "PriorityClass") {
         return;
@@ -208,7 +213,7 @@ pub fn count_generation(kind: &Kind, new: &mut Value, old: &Value, subresource: 
 }
 
 /// The name of an object; empty if it has none.
-pub fn name_of(object: &Value) -> &str {
+pub(super) fn name_of(object: &Value) -> &str {
     object["metadata"]["name"].as_str().unwrap_or_default()
 }
 

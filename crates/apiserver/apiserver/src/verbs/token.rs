@@ -29,7 +29,7 @@ const SHORTEST: i64 = 600;
 const LONGEST: i64 = 1 << 32;
 
 /// Gives a token of a ServiceAccount. Nothing is stored, so a dry run gives it all the same.
-pub async fn create(scope: &Scope<'_>, name: &str) -> Result<Answer, Status> {
+pub(super) async fn create(scope: &Scope<'_>, name: &str) -> Result<Answer, Status> {
     WriteOptions::read(&scope.request.query, "CreateOptions")?;
     let mut request = decode::other_kind(scope, "TokenRequest", &[VERSION])?;
     let tokens = types::Type::of::<k8s_openapi::api::authentication::v1::TokenRequest>();

@@ -16,7 +16,7 @@ const PLACES: &[&str] = &[
 ///
 /// # Errors
 /// 500 if the storage does not work.
-pub async fn label(api: &Api, object: &mut Value, node: &str) -> Result<(), Status> {
+pub(super) async fn label(api: &Api, object: &mut Value, node: &str) -> Result<(), Status> {
     let Some(nodes) = api
         .registry
         .find("", "v1", "nodes")

@@ -3,14 +3,14 @@
 use serde_json::{Map, Value};
 
 /// Whether two versions of an object differ in nothing but who owns what.
-pub fn same_but_for_owners(one: &Value, other: &Value) -> bool {
+pub(super) fn same_but_for_owners(one: &Value, other: &Value) -> bool {
     same_fields(one, other, &["metadata"])
         && same_fields(&one["metadata"], &other["metadata"], &["managedFields"])
 }
 
 /// Whether two versions of an object differ in nothing but what changes when nothing changes: the
 /// times in managed fields.
-pub fn same_but_for_times(one: &Value, other: &Value) -> bool {
+pub(super) fn same_but_for_times(one: &Value, other: &Value) -> bool {
     same_but_for_owners(one, other)
         && match (managers(one), managers(other)) {
             (Some(one), Some(other)) => {
@@ -29,7 +29,7 @@ fn managers(object: &Value) -> Option<&Vec<Value>> {
 }
 
 /// Whether two values have the same fields but for some.
-pub fn same_fields(one: &Value, other: &Value, ignored: &[&str]) -> bool {
+pub(super) fn same_fields(one: &Value, other: &Value, ignored: &[&str]) -> bool {
     let (Some(one), Some(other)) = (one.as_object(), other.as_object()) else {
         return one == other;
     };

@@ -13,7 +13,7 @@ use super::write::{self, Attempts, Update, WriteError, Written};
 use super::{create, decode, escalation, system_fields};
 
 /// Replaces an object, or a part of it.
-pub async fn update(
+pub(super) async fn update(
     scope: &Scope<'_>,
     name: &str,
     subresource: Option<&str>,
@@ -84,7 +84,7 @@ pub async fn update(
 ///
 /// # Errors
 /// 400 if it is missing or another one.
-pub fn check_name(name: &str, given: &str) -> Result<(), Status> {
+pub(super) fn check_name(name: &str, given: &str) -> Result<(), Status> {
     if given == name {
         return Ok(());
     }

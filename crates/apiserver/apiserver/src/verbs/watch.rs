@@ -73,7 +73,7 @@ enum News {
 }
 
 /// Opens a watch.
-pub async fn watch(
+pub(super) async fn watch(
     scope: &Scope<'_>,
     options: ListOptions,
     selection: Selection,

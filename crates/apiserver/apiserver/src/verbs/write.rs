@@ -28,7 +28,7 @@ const LARGEST: usize = 1024 * 1024 * 3 / 2;
 
 /// Why a write was not done.
 #[derive(Debug)]
-pub enum WriteError {
+pub(super) enum WriteError {
     /// Somebody else was faster; read again and try again.
     Disturbed,
     /// The answer for the client.
@@ -49,7 +49,7 @@ impl From<StorageError> for WriteError {
 
 /// An update that is ready but for what the server adds.
 #[derive(Debug)]
-pub struct Update<'a> {
+pub(super) struct Update<'a> {
     /// The kind.
     pub kind: &'a Kind,
     /// What is stored.
@@ -71,7 +71,7 @@ pub struct Update<'a> {
 
 /// What came of a write.
 #[derive(Debug)]
-pub struct Written {
+pub(super) struct Written {
     /// The object as it is now.
     pub object: Value,
     /// What its writer is warned of.
@@ -82,7 +82,7 @@ pub struct Written {
 ///
 /// # Errors
 /// A Status, or the wish to be called again with newer data.
-pub async fn update(api: &Api, update: Update<'_>) -> Result<Written, WriteError> {
+pub(super) async fn update(api: &Api, update: Update<'_>) -> Result<Written, WriteError> {
     check_metadata(&update)?;
     let Update {
         kind,
@@ -144,7 +144,7 @@ pub async fn update(api: &Api, update: Update<'_>) -> Result<Written, WriteError
 ///
 /// # Errors
 /// What the change or the write says.
-pub async fn modify<'a, F>(
+pub(crate) async fn modify<'a, F>(
     api: &Api,
     kind: &Kind,
     key: &str,
@@ -183,14 +183,14 @@ where
 
 /// Counts the attempts of a write that others disturb.
 #[derive(Debug, Default)]
-pub struct Attempts(usize);
+pub(super) struct Attempts(usize);
 
 impl Attempts {
     /// What an attempt gave; none if it was disturbed and should be made again.
     ///
     /// # Errors
     /// What the attempt says; 500 if it never gets through.
-    pub fn settle<T>(
+    pub(super) fn settle<T>(
         &mut self,
         kind: &Kind,
         name: &str,
@@ -217,7 +217,7 @@ fn busy(kind: &Kind, name: &str) -> Status {
 ///
 /// # Errors
 /// 409 if the name is taken, 422 if the object is not valid.
-pub async fn create(
+pub(super) async fn create(
     api: &Arc<Api>,
     kind: &Kind,
     namespace: Option<&str>,
@@ -346,7 +346,7 @@ fn judge(api: &Api, kind: &Kind, new: &Value, update: Option<(&Value, Option<&st
 }
 
 /// An object that is being deleted goes when nothing holds it any more.
-pub fn is_ready_to_go(kind: &Kind, object: &Value) -> bool {
+pub(crate) fn is_ready_to_go(kind: &Kind, object: &Value) -> bool {
     let metadata = &object["metadata"];
     let held = |list: &Value| list.as_array().is_some_and(|list| !list.is_empty());
     let grace = metadata["deletionGracePeriodSeconds"]

@@ -12,14 +12,14 @@ use super::pod::{self, Owner};
 use super::queue::Key;
 
 /// A child and its key.
-pub type Child = (Key, Arc<Value>);
+pub(super) type Child = (Key, Arc<Value>);
 
 /// The children of a workload, among the objects whose keys begin with `prefix`
 /// (`group/resource/`).
 ///
 /// # Errors
 /// What the writes say that take children or let them go.
-pub async fn claim(
+pub(super) async fn claim(
     control: &mut Control,
     key: &Key,
     owner: Owner<'_>,

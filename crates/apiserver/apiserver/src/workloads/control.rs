@@ -22,7 +22,7 @@ use crate::controllers::names;
 
 /// What the simulation knows and has to do.
 #[derive(Debug)]
-pub struct Control {
+pub(super) struct Control {
     /// The server's state.
     pub api: Arc<Api>,
     /// What there is.
@@ -37,7 +37,7 @@ pub struct Control {
 
 impl Control {
     /// Knows nothing yet.
-    pub fn new(api: Arc<Api>) -> Self {
+    pub(super) fn new(api: Arc<Api>) -> Self {
         Self {
             api,
             world: World::default(),
@@ -48,13 +48,13 @@ impl Control {
     }
 
     /// Forgets everything, and notes what there is.
-    pub fn restart(&mut self, events: &[Event]) {
+    pub(super) fn restart(&mut self, events: &[Event]) {
         self.world = World::default();
         self.note(events);
     }
 
     /// Notes what has changed.
-    pub fn note(&mut self, events: &[Event]) {
+    pub(super) fn note(&mut self, events: &[Event]) {
         for event in events {
             for task in self.world.put(&event.key, event.revision, event.after()) {
                 self.queue.push(task);
@@ -72,7 +72,7 @@ impl Control {
     /// A name for the next Pod of a controller: the first of a series that it has not used yet.
     /// The series follows from the controller and the seed, so that somebody who has seen only
     /// some of its Pods goes on where the others are.
-    pub fn next_name(&mut self, owner: Owner<'_>, prefix: &str, seed: &str) -> String {
+    pub(super) fn next_name(&mut self, owner: Owner<'_>, prefix: &str, seed: &str) -> String {
         let uid = pod::uid(owner.object);
         let mut series = (0u64..).map(|number| {
             let number = number.to_string();
@@ -89,7 +89,12 @@ impl Control {
     ///
     /// # Errors
     /// What the write says.
-    pub async fn create(&mut self, task: Task, key: &Key, mut object: Value) -> Result<(), Status> {
+    pub(super) async fn create(
+        &mut self,
+        task: Task,
+        key: &Key,
+        mut object: Value,
+    ) -> Result<(), Status> {
         let Some(kind) = self.kind(key) else {
             return Ok(());
         };
@@ -112,7 +117,7 @@ impl Control {
     ///
     /// # Errors
     /// 409 if it has changed; else what the write says.
-    pub async fn update<F>(
+    pub(super) async fn update<F>(
         &mut self,
         key: &Key,
         subresource: Option<&str>,
@@ -149,7 +154,11 @@ impl Control {
     ///
     /// # Errors
     /// What the deletion says.
-    pub async fn delete(&mut self, key: &Key, grace_period: Option<i64>) -> Result<(), Status> {
+    pub(super) async fn delete(
+        &mut self,
+        key: &Key,
+        grace_period: Option<i64>,
+    ) -> Result<(), Status> {
         let (Some(kind), Some(object)) = (self.kind(key), self.world.get(key)) else {
             return Ok(());
         };
@@ -191,7 +200,7 @@ fn is_past(status: &Status) -> bool {
 }
 
 /// The namespace in a key (`group/resource/namespace/name`).
-pub fn namespace(key: &str) -> Option<&str> {
+pub(super) fn namespace(key: &str) -> Option<&str> {
     let (namespace, _) = key.splitn(3, '/').nth(2)?.split_once('/')?;
     Some(namespace)
 }

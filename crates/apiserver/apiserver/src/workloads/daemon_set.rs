@@ -16,7 +16,7 @@ use super::{NODES, PODS, control, recorder, taints};
 use crate::controllers::names;
 
 /// The label with the hash of the template of a Pod.
-pub const HASH: &str = "controller-revision-hash";
+pub(super) const HASH: &str = "controller-revision-hash";
 
 /// Taints that the Pods of a DaemonSet always tolerate, and their effects.
 const TOLERATED: &[(&str, &str)] = &[
@@ -74,7 +74,7 @@ struct Plan {
 ///
 /// # Errors
 /// What the writes say.
-pub async fn reconcile(control: &mut Control, key: &Key) -> Result<(), Status> {
+pub(super) async fn reconcile(control: &mut Control, key: &Key) -> Result<(), Status> {
     let Some(set) = control.world.get(key) else {
         return Ok(());
     };

@@ -19,7 +19,7 @@ use crate::controllers::names;
 
 /// The ReplicaSets of a Deployment, in the order of their age.
 #[derive(Debug)]
-pub struct Sets {
+pub(super) struct Sets {
     /// All of them.
     pub all: Vec<Child>,
     /// Which of them has the template of the Deployment.
@@ -30,7 +30,7 @@ pub struct Sets {
 ///
 /// # Errors
 /// What the writes say.
-pub async fn reconcile(control: &mut Control, key: &Key) -> Result<(), Status> {
+pub(super) async fn reconcile(control: &mut Control, key: &Key) -> Result<(), Status> {
     let Some(deployment) = control.world.get(key) else {
         return Ok(());
     };
@@ -207,7 +207,7 @@ fn set_limits(set: &mut Value, goal: Goal) {
 
 impl Sets {
     /// Puts ReplicaSets in order.
-    pub fn sort(mut all: Vec<Child>, deployment: &Value) -> Self {
+    pub(super) fn sort(mut all: Vec<Child>, deployment: &Value) -> Self {
         all.sort_by_cached_key(|(key, set)| {
             let created = set["metadata"]["creationTimestamp"].as_str();
             let created = created.unwrap_or_default().to_owned();
@@ -221,7 +221,7 @@ impl Sets {
     }
 
     /// The one that has the template of the Deployment.
-    pub fn newest(&self) -> Option<&Arc<Value>> {
+    pub(super) fn newest(&self) -> Option<&Arc<Value>> {
         self.new.map(|new| &self.all[new].1)
     }
 

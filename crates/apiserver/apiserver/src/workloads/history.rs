@@ -7,16 +7,16 @@ use super::pod;
 use super::replica_set::count;
 
 /// The revision of a template, on ReplicaSets and Deployments.
-pub const REVISION: &str = "deployment.kubernetes.io/revision";
+pub(super) const REVISION: &str = "deployment.kubernetes.io/revision";
 
 /// Revisions that a ReplicaSet had before, when it is used again.
 const REVISION_HISTORY: &str = "deployment.kubernetes.io/revision-history";
 
 /// The wanted replicas of the Deployment when a ReplicaSet was sized.
-pub const DESIRED: &str = "deployment.kubernetes.io/desired-replicas";
+pub(super) const DESIRED: &str = "deployment.kubernetes.io/desired-replicas";
 
 /// The most replicas that the Deployment allowed then.
-pub const MOST: &str = "deployment.kubernetes.io/max-replicas";
+pub(super) const MOST: &str = "deployment.kubernetes.io/max-replicas";
 
 /// Annotations of a Deployment that its ReplicaSets do not get.
 const OWN: &[&str] = &[
@@ -32,7 +32,7 @@ const OWN: &[&str] = &[
 const HISTORY_LIMIT: usize = 10;
 
 /// The revision of a ReplicaSet; 0 if it has none.
-pub fn revision(set: &Value) -> i64 {
+pub(super) fn revision(set: &Value) -> i64 {
     let revision = set["metadata"]["annotations"][REVISION].as_str();
     revision
         .and_then(|text| text.parse().ok())
@@ -40,13 +40,13 @@ pub fn revision(set: &Value) -> i64 {
 }
 
 /// The revision of the ReplicaSet of the present template: above those of all others.
-pub fn next_revision(set: &Value, old: &[Child]) -> i64 {
+pub(super) fn next_revision(set: &Value, old: &[Child]) -> i64 {
     let newest = old.iter().map(|(_, set)| revision(set)).max();
     revision(set).max(newest.unwrap_or_default() + 1)
 }
 
 /// Sets a revision, and notes the one that was there before.
-pub fn set_revision(set: &mut Value, new: i64) {
+pub(super) fn set_revision(set: &mut Value, new: i64) {
     let before = revision(set);
     if before == new {
         return;
@@ -64,7 +64,7 @@ pub fn set_revision(set: &mut Value, new: i64) {
 }
 
 /// Gives a ReplicaSet the annotations of its Deployment, such as the cause of the change.
-pub fn copy_annotations(set: &mut Value, annotations: &Value) {
+pub(super) fn copy_annotations(set: &mut Value, annotations: &Value) {
     let Some(annotations) = annotations.as_object() else {
         return;
     };
@@ -80,7 +80,7 @@ pub fn copy_annotations(set: &mut Value, annotations: &Value) {
 }
 
 /// The old ReplicaSets that are not kept any more: empty ones beyond the limit, the oldest first.
-pub fn outdated(deployment: &Value, old: &[Child]) -> Vec<Child> {
+pub(super) fn outdated(deployment: &Value, old: &[Child]) -> Vec<Child> {
     let limit = match &deployment["spec"]["revisionHistoryLimit"] {
         Value::Null => HISTORY_LIMIT,
         limit => count(limit),

@@ -47,7 +47,7 @@ enum Step {
 ///
 /// # Errors
 /// What the writes say.
-pub async fn reconcile(control: &mut Control, key: &Key) -> Result<(), Status> {
+pub(super) async fn reconcile(control: &mut Control, key: &Key) -> Result<(), Status> {
     let Some(job) = control.world.get(key) else {
         return Ok(());
     };

@@ -39,7 +39,7 @@ fn as_owner(pod: &Value) -> Owner<'_> {
 ///
 /// # Errors
 /// What the writes say.
-pub async fn pod(control: &mut Control, key: &Key) -> Result<(), Status> {
+pub(super) async fn pod(control: &mut Control, key: &Key) -> Result<(), Status> {
     let Some(pod) = control.world.get(key) else {
         control.lost.remove(key);
         return Ok(());
@@ -82,7 +82,7 @@ pub async fn pod(control: &mut Control, key: &Key) -> Result<(), Status> {
 ///
 /// # Errors
 /// What the deletion says.
-pub async fn end(control: &mut Control, key: &Key) -> Result<(), Status> {
+pub(super) async fn end(control: &mut Control, key: &Key) -> Result<(), Status> {
     let Some(pod) = control.world.get(key).filter(|p| pod::is_terminating(p)) else {
         return Ok(());
     };

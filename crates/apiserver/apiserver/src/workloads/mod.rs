@@ -54,7 +54,7 @@ const KEYS: &[&str] = &[
 ];
 
 /// Runs until the server ends.
-pub async fn run(api: Arc<Api>) {
+pub(crate) async fn run(api: Arc<Api>) {
     // Other servers on the same storage do the same work. The sooner each sees what the others have
     // done, the less is done twice.
     let mut follower = Follower::of(api.clone(), KEYS).at_once();

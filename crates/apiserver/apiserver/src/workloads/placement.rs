@@ -20,7 +20,7 @@ const ADDRESSES: (Ipv4Addr, u8) = (Ipv4Addr::new(10, 244, 0, 0), 16);
 
 /// A Node, and what is there already.
 #[derive(Clone, Copy, Debug)]
-pub struct Candidate<'a> {
+pub(super) struct Candidate<'a> {
     /// The Node.
     pub node: &'a Value,
     /// Pods on it.
@@ -33,7 +33,7 @@ pub struct Candidate<'a> {
 ///
 /// # Errors
 /// Why there is none, in the words of the scheduler.
-pub fn choose<'a>(pod: &Value, candidates: &[Candidate<'a>]) -> Result<&'a str, String> {
+pub(super) fn choose<'a>(pod: &Value, candidates: &[Candidate<'a>]) -> Result<&'a str, String> {
     let mut reasons: BTreeMap<String, usize> = BTreeMap::new();
     let mut best: Option<(usize, usize, &str)> = None;
     for candidate in candidates {
@@ -94,12 +94,12 @@ fn obstacle(spec: &Value, candidate: &Candidate<'_>) -> Option<String> {
 }
 
 /// Whether a Node is Ready.
-pub fn is_ready(node: &Value) -> bool {
+pub(super) fn is_ready(node: &Value) -> bool {
     objects::is_true(&node["status"], "Ready")
 }
 
 /// Whether the selector and the required affinity of a Pod's spec allow a Node.
-pub fn matches_selectors(spec: &Value, node: &Value) -> bool {
+pub(super) fn matches_selectors(spec: &Value, node: &Value) -> bool {
     let labels = &node["metadata"]["labels"];
     let selector = spec["nodeSelector"].as_object().into_iter().flatten();
     if !selector
@@ -148,13 +148,17 @@ fn holds<'a>(expression: &Value, value: impl Fn(&str) -> Option<&'a Value>) -> b
 /// Gives out addresses of Pods: of the `podCIDR` of their Node, or of a common range. An address is
 /// not given out again before all others were.
 #[derive(Debug, Default)]
-pub struct Addresses {
+pub(super) struct Addresses {
     last: BTreeMap<(Ipv4Addr, u8), u32>,
 }
 
 impl Addresses {
     /// A free address on a Node; none if all are taken.
-    pub fn next(&mut self, node: &Value, taken: impl Fn(Ipv4Addr) -> bool) -> Option<Ipv4Addr> {
+    pub(super) fn next(
+        &mut self,
+        node: &Value,
+        taken: impl Fn(Ipv4Addr) -> bool,
+    ) -> Option<Ipv4Addr> {
         let range = node["spec"]["podCIDR"].as_str().and_then(parse_range);
         let range = range.unwrap_or(ADDRESSES);
         let (base, length) = range;

@@ -8,62 +8,62 @@ use serde_json::{Value, json};
 use crate::objects;
 
 /// The name of an object.
-pub fn name(object: &Value) -> &str {
+pub(super) fn name(object: &Value) -> &str {
     object["metadata"]["name"].as_str().unwrap_or_default()
 }
 
 /// The uid of an object.
-pub fn uid(object: &Value) -> &str {
+pub(super) fn uid(object: &Value) -> &str {
     object["metadata"]["uid"].as_str().unwrap_or_default()
 }
 
 /// Whether an object is being deleted.
-pub fn is_terminating(object: &Value) -> bool {
+pub(super) fn is_terminating(object: &Value) -> bool {
     !object["metadata"]["deletionTimestamp"].is_null()
 }
 
 /// The owner reference of the controller of an object.
-pub fn controller(object: &Value) -> Option<&Value> {
+pub(super) fn controller(object: &Value) -> Option<&Value> {
     let mut references = object["metadata"]["ownerReferences"].as_array()?.iter();
     references.find(|reference| reference["controller"] == true)
 }
 
 /// The Node that a Pod is on; none if it has no place yet.
-pub fn node(pod: &Value) -> Option<&str> {
+pub(super) fn node(pod: &Value) -> Option<&str> {
     pod["spec"]["nodeName"]
         .as_str()
         .filter(|node| !node.is_empty())
 }
 
 /// `Pending`, `Running`, `Succeeded` or `Failed`.
-pub fn phase(pod: &Value) -> &str {
+pub(super) fn phase(pod: &Value) -> &str {
     pod["status"]["phase"].as_str().unwrap_or_default()
 }
 
 /// Whether a Pod has run to its end.
-pub fn is_over(pod: &Value) -> bool {
+pub(super) fn is_over(pod: &Value) -> bool {
     matches!(phase(pod), "Succeeded" | "Failed")
 }
 
 /// Whether a Pod counts as a replica.
-pub fn is_active(pod: &Value) -> bool {
+pub(super) fn is_active(pod: &Value) -> bool {
     !is_over(pod) && !is_terminating(pod)
 }
 
 /// Whether a Pod is Ready.
-pub fn is_ready(pod: &Value) -> bool {
+pub(super) fn is_ready(pod: &Value) -> bool {
     objects::is_true(&pod["status"], "Ready")
 }
 
 /// Since when a Pod is Ready.
-pub fn ready_since(pod: &Value) -> Option<Timestamp> {
+pub(super) fn ready_since(pod: &Value) -> Option<Timestamp> {
     let ready = objects::condition(&pod["status"], "Ready")?;
     ready["lastTransitionTime"].as_str()?.parse().ok()
 }
 
 /// How long it takes until a Pod has been Ready for `min_ready` seconds: zero if it has; none if
 /// it is not Ready.
-pub fn available_in(pod: &Value, min_ready: i64, now: Timestamp) -> Option<Duration> {
+pub(super) fn available_in(pod: &Value, min_ready: i64, now: Timestamp) -> Option<Duration> {
     if !is_ready(pod) {
         return None;
     }
@@ -75,13 +75,13 @@ pub fn available_in(pod: &Value, min_ready: i64, now: Timestamp) -> Option<Durat
 }
 
 /// Whether a Pod has been Ready for long enough.
-pub fn is_available(pod: &Value, min_ready: i64, now: Timestamp) -> bool {
+pub(super) fn is_available(pod: &Value, min_ready: i64, now: Timestamp) -> bool {
     available_in(pod, min_ready, now) == Some(Duration::ZERO)
 }
 
 /// What owns Pods or ReplicaSets.
 #[derive(Clone, Copy, Debug)]
-pub struct Owner<'a> {
+pub(super) struct Owner<'a> {
     /// `apps/v1`.
     pub api_version: &'static str,
     /// `ReplicaSet`.
@@ -92,7 +92,7 @@ pub struct Owner<'a> {
 
 impl Owner<'_> {
     /// The owner reference of a controller.
-    pub fn reference(&self) -> Value {
+    pub(super) fn reference(&self) -> Value {
         json!({
             "apiVersion": self.api_version,
             "kind": self.kind,
@@ -104,7 +104,7 @@ impl Owner<'_> {
     }
 
     /// A Pod of the owner's template.
-    pub fn pod(&self, name: &str) -> Value {
+    pub(super) fn pod(&self, name: &str) -> Value {
         let template = &self.object["spec"]["template"];
         let mut metadata = json!({
             "name": name,

@@ -13,7 +13,7 @@ use super::replica_set::{count, set_number};
 use super::rollout::Goal;
 
 /// The status of a Deployment with these ReplicaSets. `time` is `now` as an RFC 3339 time.
-pub fn status(deployment: &Value, sets: &Sets, now: Timestamp, time: &str) -> Value {
+pub(super) fn status(deployment: &Value, sets: &Sets, now: Timestamp, time: &str) -> Value {
     let sum = |field: &str| -> usize {
         let numbers = sets.all.iter().map(|(_, set)| count(&set["status"][field]));
         numbers.sum()
@@ -134,7 +134,7 @@ fn progress(deployment: &Value, status: &Value, sets: &Sets, now: Timestamp) -> 
 }
 
 /// How long a rollout that makes no progress has left; none if it has no deadline, or missed it.
-pub fn deadline(deployment: &Value, status: &Value, now: Timestamp) -> Option<Duration> {
+pub(super) fn deadline(deployment: &Value, status: &Value, now: Timestamp) -> Option<Duration> {
     let known = objects::condition(status, "Progressing")?;
     if known["reason"] == "NewReplicaSetAvailable" || known["status"] != "True" {
         return None;
@@ -147,7 +147,7 @@ pub fn deadline(deployment: &Value, status: &Value, now: Timestamp) -> Option<Du
 }
 
 /// Whether all Pods are there, available, and of the present template.
-pub fn is_complete(deployment: &Value, status: &Value) -> bool {
+pub(super) fn is_complete(deployment: &Value, status: &Value) -> bool {
     let wanted = count(&deployment["spec"]["replicas"]);
     ["updatedReplicas", "replicas", "availableReplicas"]
         .into_iter()

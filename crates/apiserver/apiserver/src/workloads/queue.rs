@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-pub use crate::controllers::follow::RETRY;
+pub(super) use crate::controllers::follow::RETRY;
 
 /// The key of an object.
-pub type Key = Arc<str>;
+pub(super) type Key = Arc<str>;
 
 /// Something to do about an object; for the workloads, to do what they want.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Task {
+pub(super) enum Task {
     /// To end a Pod that is being deleted. Those whose time is up first end first.
     End {
         /// The deletion timestamp.
@@ -37,7 +37,7 @@ pub enum Task {
 
 /// Tasks that are due, and tasks that will be.
 #[derive(Debug, Default)]
-pub struct Queue {
+pub(super) struct Queue {
     due: BTreeSet<Task>,
     later: BTreeSet<(Instant, Task)>,
     /// When each of those is due: once is enough, for whoever does it looks what comes then.
@@ -46,12 +46,12 @@ pub struct Queue {
 
 impl Queue {
     /// Adds a task that is due. One that is there already is not added twice.
-    pub fn push(&mut self, task: Task) {
+    pub(super) fn push(&mut self, task: Task) {
         self.due.insert(task);
     }
 
     /// Adds a task that is due after some time, or earlier if it is there already.
-    pub fn later(&mut self, task: Task, after: Duration) {
+    pub(super) fn later(&mut self, task: Task, after: Duration) {
         let at = Instant::now() + after;
         match self.at.get(&task) {
             Some(known) if *known <= at => return,
@@ -63,7 +63,7 @@ impl Queue {
     }
 
     /// Takes out what is due, in order.
-    pub fn take(&mut self, now: Instant) -> BTreeSet<Task> {
+    pub(super) fn take(&mut self, now: Instant) -> BTreeSet<Task> {
         while self.later.first().is_some_and(|(at, _)| *at <= now) {
             if let Some((_, task)) = self.later.pop_first() {
                 self.at.remove(&task);
@@ -74,7 +74,7 @@ impl Queue {
     }
 
     /// Waits until something is due; for ever if there is nothing.
-    pub fn wait(&self) -> impl Future<Output = ()> + use<> {
+    pub(super) fn wait(&self) -> impl Future<Output = ()> + use<> {
         let now = !self.due.is_empty();
         let later = self.later.first().map(|(at, _)| *at);
         async move {

@@ -8,12 +8,12 @@ use super::control::Control;
 use super::pod::Owner;
 
 /// Records an Event of type Normal. It is no failure if that does not work: nothing depends on it.
-pub async fn record(control: &Control, about: Owner<'_>, reason: &str, message: &str) {
+pub(super) async fn record(control: &Control, about: Owner<'_>, reason: &str, message: &str) {
     write(control, about, "Normal", reason, message).await;
 }
 
 /// Records an Event of type Warning.
-pub async fn warn(control: &Control, about: Owner<'_>, reason: &str, message: &str) {
+pub(super) async fn warn(control: &Control, about: Owner<'_>, reason: &str, message: &str) {
     write(control, about, "Warning", reason, message).await;
 }
 

@@ -19,7 +19,7 @@ use super::{PODS, control, recorder};
 ///
 /// # Errors
 /// What the writes say.
-pub async fn reconcile(control: &mut Control, key: &Key) -> Result<(), Status> {
+pub(super) async fn reconcile(control: &mut Control, key: &Key) -> Result<(), Status> {
     let Some(set) = control.world.get(key) else {
         return Ok(());
     };
@@ -97,7 +97,7 @@ async fn write_status(control: &mut Control, key: &Key, set: &Arc<Value>) -> Res
 }
 
 /// Sets a number in a status, where zero is left out.
-pub fn set_number(status: &mut Value, field: &str, number: usize) {
+pub(super) fn set_number(status: &mut Value, field: &str, number: usize) {
     if number > 0 {
         status[field] = number.into();
     } else if let Some(status) = status.as_object_mut() {
@@ -106,7 +106,7 @@ pub fn set_number(status: &mut Value, field: &str, number: usize) {
 }
 
 /// A number of a spec; zero if it is none.
-pub fn count(value: &Value) -> usize {
+pub(super) fn count(value: &Value) -> usize {
     value
         .as_u64()
         .and_then(|n| usize::try_from(n).ok())
@@ -114,14 +114,14 @@ pub fn count(value: &Value) -> usize {
 }
 
 /// `minReadySeconds` of a workload.
-pub fn min_ready(workload: &Value) -> i64 {
+pub(super) fn min_ready(workload: &Value) -> i64 {
     workload["spec"]["minReadySeconds"]
         .as_i64()
         .unwrap_or_default()
 }
 
 /// How long it takes until the next Pod has been Ready for `min_ready` seconds.
-pub fn next_available<'a>(
+pub(super) fn next_available<'a>(
     pods: impl Iterator<Item = &'a Value>,
     min_ready: i64,
     now: Timestamp,

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 /// What a Deployment wants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Goal {
+pub(super) struct Goal {
     /// Replicas.
     pub replicas: i64,
     /// How many more there may be meanwhile.
@@ -17,7 +17,7 @@ pub struct Goal {
 
 /// The size of a ReplicaSet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Size {
+pub(super) struct Size {
     /// Replicas that it was told to have.
     pub replicas: i64,
     /// Replicas that are available.
@@ -30,7 +30,7 @@ pub struct Size {
 
 impl Goal {
     /// Reads a Deployment.
-    pub fn of(deployment: &Value) -> Self {
+    pub(super) fn of(deployment: &Value) -> Self {
         let spec = &deployment["spec"];
         let replicas = spec["replicas"].as_i64().unwrap_or(1);
         if spec["strategy"]["type"] == "Recreate" {
@@ -53,13 +53,13 @@ impl Goal {
     }
 
     /// The most replicas that there may be.
-    pub fn most(&self) -> i64 {
+    pub(super) fn most(&self) -> i64 {
         self.replicas + self.max_surge
     }
 }
 
 /// A number, or a share of the whole.
-pub fn share(value: &Value, whole: i64, round_up: bool) -> i64 {
+pub(super) fn share(value: &Value, whole: i64, round_up: bool) -> i64 {
     let percent = |text: &str| text.strip_suffix('%')?.parse::<i64>().ok();
     match value {
         Value::String(text) => {
@@ -79,7 +79,7 @@ pub fn share(value: &Value, whole: i64, round_up: bool) -> i64 {
 ///
 /// The new one grows as far as the surge allows. Only when it cannot grow, old ones shrink: first
 /// by what is not available anyway, then by what may become unavailable.
-pub fn roll(goal: Goal, new: Size, old: &[Size]) -> (i64, Vec<i64>) {
+pub(super) fn roll(goal: Goal, new: Size, old: &[Size]) -> (i64, Vec<i64>) {
     let unchanged: Vec<i64> = old.iter().map(|size| size.replicas).collect();
     let total: i64 = new.replicas + unchanged.iter().sum::<i64>();
     let grown = if new.replicas >= goal.replicas {
@@ -115,14 +115,14 @@ pub fn roll(goal: Goal, new: Size, old: &[Size]) -> (i64, Vec<i64>) {
 
 /// The step of an update that first ends what is old. `old_pods` says whether Pods of old
 /// ReplicaSets are still there.
-pub fn recreate(goal: Goal, new: Size, old: &[Size], old_pods: bool) -> (i64, Vec<i64>) {
+pub(super) fn recreate(goal: Goal, new: Size, old: &[Size], old_pods: bool) -> (i64, Vec<i64>) {
     let waits = old_pods || old.iter().any(|size| size.replicas > 0);
     let new = if waits { new.replicas } else { goal.replicas };
     (new, vec![0; old.len()])
 }
 
 /// Whether the wanted replicas have changed since the sizes were set.
-pub fn is_rescaled(goal: Goal, sizes: &[Size]) -> bool {
+pub(super) fn is_rescaled(goal: Goal, sizes: &[Size]) -> bool {
     let mut active = sizes.iter().filter(|size| size.replicas > 0);
     active.any(|size| size.desired.is_some_and(|desired| desired != goal.replicas))
 }
@@ -130,7 +130,7 @@ pub fn is_rescaled(goal: Goal, sizes: &[Size]) -> bool {
 /// New sizes after the wanted replicas have changed, or while a Deployment is paused: in the middle
 /// of an update, all ReplicaSets grow or shrink in proportion. `sizes` come in the order of their
 /// age, the new one (if any) at `new`.
-pub fn rescale(goal: Goal, sizes: &[Size], new: Option<usize>) -> Vec<i64> {
+pub(super) fn rescale(goal: Goal, sizes: &[Size], new: Option<usize>) -> Vec<i64> {
     let mut wanted: Vec<i64> = sizes.iter().map(|size| size.replicas).collect();
     let active: Vec<usize> = (0..sizes.len())
         .filter(|i| sizes[*i].replicas > 0)

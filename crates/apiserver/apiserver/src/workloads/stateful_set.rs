@@ -50,7 +50,7 @@ struct Plan {
 ///
 /// # Errors
 /// What the writes say.
-pub async fn reconcile(control: &mut Control, key: &Key) -> Result<(), Status> {
+pub(super) async fn reconcile(control: &mut Control, key: &Key) -> Result<(), Status> {
     let Some(set) = control.world.get(key) else {
         return Ok(());
     };

@@ -16,7 +16,7 @@ const TOLERATED: &[&str] = &[
 const TOLERATION_SECONDS: i64 = 300;
 
 /// The first taint of a Node that keeps a Pod with this spec from being placed there.
-pub fn untolerated<'a>(spec: &Value, node: &'a Value) -> Option<&'a Value> {
+pub(super) fn untolerated<'a>(spec: &Value, node: &'a Value) -> Option<&'a Value> {
     taints(node).find(|taint| {
         let keeps_away = taint["effect"] == "NoSchedule" || taint["effect"] == "NoExecute";
         keeps_away && !is_tolerated(spec, taint)
@@ -24,7 +24,7 @@ pub fn untolerated<'a>(spec: &Value, node: &'a Value) -> Option<&'a Value> {
 }
 
 /// Whether one of the tolerations of a Pod's spec fits a taint.
-pub fn is_tolerated(spec: &Value, taint: &Value) -> bool {
+pub(super) fn is_tolerated(spec: &Value, taint: &Value) -> bool {
     fitting(spec, taint).next().is_some()
 }
 
@@ -43,7 +43,7 @@ fn fits(toleration: &Value, taint: &Value) -> bool {
 }
 
 /// How long a Pod may still stay on a Node: zero if it must go, none if it may stay for ever.
-pub fn stays_for(pod: &Value, node: &Value, now: Timestamp) -> Option<Duration> {
+pub(super) fn stays_for(pod: &Value, node: &Value, now: Timestamp) -> Option<Duration> {
     let taints = taints(node).filter(|taint| taint["effect"] == "NoExecute");
     taints.filter_map(|taint| patience(pod, taint, now)).min()
 }

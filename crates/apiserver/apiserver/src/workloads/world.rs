@@ -16,7 +16,7 @@ use super::{DAEMON_SETS, DEPLOYMENTS, JOBS, NODES, PODS, REPLICA_SETS, STATEFUL_
 
 /// What is known.
 #[derive(Debug, Default)]
-pub struct World {
+pub(super) struct World {
     objects: BTreeMap<Key, (Revision, Arc<Value>)>,
     /// What was removed by us and whose end has not been seen yet.
     removed: HashMap<Key, Revision>,
@@ -36,17 +36,20 @@ pub struct World {
 
 impl World {
     /// The object of a key.
-    pub fn get(&self, key: &str) -> Option<Arc<Value>> {
+    pub(super) fn get(&self, key: &str) -> Option<Arc<Value>> {
         self.objects.get(key).map(|(_, object)| object.clone())
     }
 
     /// The revision of the last write of an object.
-    pub fn revision(&self, key: &str) -> Option<Revision> {
+    pub(super) fn revision(&self, key: &str) -> Option<Revision> {
         self.objects.get(key).map(|(revision, _)| *revision)
     }
 
     /// The objects whose keys begin with a prefix.
-    pub fn range<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (&'a Key, &'a Arc<Value>)> {
+    pub(super) fn range<'a>(
+        &'a self,
+        prefix: &'a str,
+    ) -> impl Iterator<Item = (&'a Key, &'a Arc<Value>)> {
         self.objects
             .range::<str, _>((Bound::Included(prefix), Bound::Unbounded))
             .take_while(move |(key, _)| key.starts_with(prefix))
@@ -54,34 +57,34 @@ impl World {
     }
 
     /// The objects that a controller owns.
-    pub fn children(&self, uid: &str) -> Vec<(Key, Arc<Value>)> {
+    pub(super) fn children(&self, uid: &str) -> Vec<(Key, Arc<Value>)> {
         self.all(self.children.get(uid).into_iter().flatten())
     }
 
     /// The objects without a controller whose keys begin with a prefix.
-    pub fn orphans(&self, prefix: &str) -> Vec<(Key, Arc<Value>)> {
+    pub(super) fn orphans(&self, prefix: &str) -> Vec<(Key, Arc<Value>)> {
         let from = (Bound::Included(prefix), Bound::Unbounded);
         let keys = self.orphans.range::<str, _>(from);
         self.all(keys.take_while(|key| key.starts_with(prefix)))
     }
 
     /// How many Pods are on a Node.
-    pub fn count_on_node(&self, node: &str) -> usize {
+    pub(super) fn count_on_node(&self, node: &str) -> usize {
         self.on_node.get(node).map_or(0, BTreeSet::len)
     }
 
     /// Whether a Pod has this address.
-    pub fn has_address(&self, address: Ipv4Addr) -> bool {
+    pub(super) fn has_address(&self, address: Ipv4Addr) -> bool {
         self.addresses.contains(&address)
     }
 
     /// Whether a Pod of a controller has, or has had, this name.
-    pub fn is_used(&self, uid: &str, name: &str) -> bool {
+    pub(super) fn is_used(&self, uid: &str, name: &str) -> bool {
         self.used.get(uid).is_some_and(|names| names.contains(name))
     }
 
     /// Notes the name of a Pod of a controller.
-    pub fn use_name(&mut self, uid: &str, name: &str) {
+    pub(super) fn use_name(&mut self, uid: &str, name: &str) {
         let names = self.used.entry(uid.to_owned()).or_default();
         names.insert(name.to_owned());
     }
@@ -93,7 +96,12 @@ impl World {
 
     /// Notes what a key has since a revision. Returns what is to be done about it; nothing, if
     /// something newer is known.
-    pub fn put(&mut self, key: &Key, revision: Revision, object: Option<Value>) -> Vec<Task> {
+    pub(super) fn put(
+        &mut self,
+        key: &Key,
+        revision: Revision,
+        object: Option<Value>,
+    ) -> Vec<Task> {
         let known = self.revision(key).or(self.removed.get(key).copied());
         if self
             .removed
@@ -125,7 +133,7 @@ impl World {
     }
 
     /// Notes that we have removed an object, of which the storage will tell later.
-    pub fn remove(&mut self, key: &Key, revision: Revision) -> Vec<Task> {
+    pub(super) fn remove(&mut self, key: &Key, revision: Revision) -> Vec<Task> {
         let tasks = self.put(key, revision, None);
         self.removed.insert(key.clone(), revision);
         tasks

@@ -73,10 +73,7 @@ impl Image {
     /// Writes an archive in the format of `docker save`.
     pub(crate) fn write(&self, archive: &Path, tags: &[String]) -> Result<(), StateError> {
         let layer = self.layer()?;
-        let digest: String = Sha256::digest(&layer)
-            .iter()
-            .map(|byte| format!("{byte:02x}"))
-            .collect();
+        let digest = hex::encode(Sha256::digest(&layer));
         let architecture = match std::env::consts::ARCH {
             "x86_64" => "amd64",
             "aarch64" => "arm64",

@@ -128,7 +128,7 @@ fn hash(node: &str, password: &str) -> String {
         password.as_bytes(),
         &mut digest,
     );
-    digest.iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(digest)
 }
 
 /// The addresses of all servers, as `host:port`.

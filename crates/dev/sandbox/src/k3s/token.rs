@@ -111,8 +111,7 @@ pub(super) fn bootstrap_key(password: &str) -> String {
 }
 
 fn digest(text: &str) -> String {
-    let bytes = Sha256::digest(text.as_bytes());
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha256::digest(text.as_bytes()))
 }
 
 /// Whether it has the form `abcdef.0123456789abcdef`.

@@ -14,7 +14,7 @@ use crate::api::{items, name, namespace, text};
 const ESTABLISHING: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(60));
 
 /// The object on whose behalf others are applied.
-pub struct Owner<'a> {
+pub(super) struct Owner<'a> {
     pub object: &'a Value,
     pub manager: &'static str,
     /// The prefix of its labels and annotations.
@@ -29,7 +29,11 @@ impl Owner<'_> {
     }
 
     /// Definitions and namespaces come first. Nothing of a stage is applied if its dry run fails.
-    pub async fn apply(&self, context: &mut Context, objects: &mut [Value]) -> Result<(), String> {
+    pub(super) async fn apply(
+        &self,
+        context: &mut Context,
+        objects: &mut [Value],
+    ) -> Result<(), String> {
         for object in &mut *objects {
             if object["kind"] == "Secret" && !object["sops"].is_null() {
                 return Err(format!(
@@ -116,7 +120,11 @@ impl Owner<'_> {
     }
 
     /// Deletes the owner's objects that are not in the new inventory.
-    pub async fn prune(&self, context: &mut Context, inventory: &Value) -> Result<(), String> {
+    pub(super) async fn prune(
+        &self,
+        context: &mut Context,
+        inventory: &Value,
+    ) -> Result<(), String> {
         for entry in items(&self.object["status"]["inventory"]["entries"]) {
             let is_kept = items(&inventory["entries"])
                 .iter()
@@ -151,7 +159,7 @@ impl Owner<'_> {
 }
 
 /// As `status.inventory`.
-pub fn inventory(objects: &[Value]) -> Value {
+pub(super) fn inventory(objects: &[Value]) -> Value {
     let entries = objects.iter().map(|object| {
         let version = text(&object["apiVersion"]);
         let (group, version) = version.split_once('/').unwrap_or(("", version));

@@ -17,7 +17,7 @@ const LOADING: &str = "resources components bases crds configurations generators
 
 /// Builds `folder` of the artifact at `root`, with the patches and the other settings in `spec`. Gives
 /// each object as YAML.
-pub async fn kustomize(
+pub(super) async fn kustomize(
     context: &Context,
     root: &Path,
     folder: &Path,
@@ -107,7 +107,7 @@ fn check_references(
 }
 
 /// All steps. `default_keys` is the Secret of the controller's `--sops-age-secret`.
-pub async fn objects(
+pub(super) async fn objects(
     context: &mut Context,
     kustomization: &Value,
     (root, folder): (&Path, &Path),

@@ -11,7 +11,7 @@ use super::programs::run;
 use super::report::{Report, digest};
 use crate::api::{namespace, text};
 
-pub async fn reconcile(context: &mut Context, source: &Value) -> Option<Report> {
+pub(super) async fn reconcile(context: &mut Context, source: &Value) -> Option<Report> {
     // A HelmRepository of this type is only an address, and has no status.
     if source["spec"]["type"] == "oci" || !context.is_due(source, "") {
         return None;

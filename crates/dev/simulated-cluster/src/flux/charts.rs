@@ -23,7 +23,7 @@ const CHARTS: [[&str; 3]; 3] = [
 ];
 
 /// The names and versions that the starter repository and `nico-flux-bootstrap` pin.
-pub fn pinned() -> Vec<(String, String)> {
+pub(super) fn pinned() -> Vec<(String, String)> {
     let pins = [
         ("cilium", "1.20.4"),
         ("flux-operator", "0.57.0"),
@@ -33,7 +33,7 @@ pub fn pinned() -> Vec<(String, String)> {
         .into()
 }
 
-pub fn chart(name: &str, version: &str) -> Option<TestChart> {
+pub(super) fn chart(name: &str, version: &str) -> Option<TestChart> {
     let [_, values, templates] = CHARTS.into_iter().find(|it| it[0] == name)?;
     let chart = TestChart::new(name, version).values(values);
     Some(chart.file("templates/all.yaml", templates))

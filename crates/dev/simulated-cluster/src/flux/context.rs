@@ -15,15 +15,15 @@ use tokio::time::Instant;
 use super::programs::Home;
 use crate::api::{Api, collection, items, namespace, text};
 
-pub const REQUESTED_AT: &str = "reconcile.fluxcd.io/requestedAt";
-pub const SOURCES: &str = "source.toolkit.fluxcd.io/v1";
-pub const KUSTOMIZE: &str = "kustomize.toolkit.fluxcd.io/v1";
-pub const HELM: &str = "helm.toolkit.fluxcd.io/v2";
+pub(super) const REQUESTED_AT: &str = "reconcile.fluxcd.io/requestedAt";
+pub(super) const SOURCES: &str = "source.toolkit.fluxcd.io/v1";
+pub(super) const KUSTOMIZE: &str = "kustomize.toolkit.fluxcd.io/v1";
+pub(super) const HELM: &str = "helm.toolkit.fluxcd.io/v2";
 
 /// The time until what the real controllers retry with a backoff is tried again.
-pub const BACKOFF: Duration = Duration::from_secs(2);
+pub(super) const BACKOFF: Duration = Duration::from_secs(2);
 
-pub struct Context {
+pub(super) struct Context {
     pub api: Api,
     pub home: Home,
     /// The URL of the only Git repository that can be reached.
@@ -39,17 +39,16 @@ pub struct Context {
     pub kinds: BTreeMap<String, (String, bool)>,
 }
 
-pub fn sha256(content: &str) -> String {
-    let hash = Sha256::digest(content);
-    hash.iter().map(|byte| format!("{byte:02x}")).collect()
+pub(super) fn sha256(content: &str) -> String {
+    hex::encode(Sha256::digest(content))
 }
 
-pub fn uid(object: &Value) -> String {
+pub(super) fn uid(object: &Value) -> String {
     text(&object["metadata"]["uid"]).to_owned()
 }
 
 /// A text, or `default` for none and for an empty one.
-pub fn or<'a>(value: &'a Value, default: &'a str) -> &'a str {
+pub(super) fn or<'a>(value: &'a Value, default: &'a str) -> &'a str {
     value
         .as_str()
         .filter(|it| !it.is_empty())
@@ -57,14 +56,14 @@ pub fn or<'a>(value: &'a Value, default: &'a str) -> &'a str {
 }
 
 /// The first of these durations of Go that is set; else five minutes.
-pub fn duration(candidates: &[&Value]) -> Duration {
+pub(super) fn duration(candidates: &[&Value]) -> Duration {
     let parse = |it: &&Value| text(it).parse::<jiff::SignedDuration>().ok();
     let found = candidates.iter().find_map(parse);
     found.map_or(Duration::from_secs(300), jiff::SignedDuration::unsigned_abs)
 }
 
 /// The documents of a YAML text, without the empty ones.
-pub fn documents(yaml: &str) -> Result<Vec<Value>, String> {
+pub(super) fn documents(yaml: &str) -> Result<Vec<Value>, String> {
     let options = serde_saphyr::options! { strict_booleans: true, with_snippet: false };
     let mut documents: Vec<Value> =
         serde_saphyr::from_multiple_with_options(yaml, options).map_err(|it| it.to_string())?;
@@ -73,7 +72,7 @@ pub fn documents(yaml: &str) -> Result<Vec<Value>, String> {
 }
 
 /// The message of the API server alone.
-pub fn message(error: kube::Error) -> String {
+pub(super) fn message(error: kube::Error) -> String {
     match error {
         kube::Error::Api(status) => status.message,
         other => other.to_string(),
@@ -81,7 +80,7 @@ pub fn message(error: kube::Error) -> String {
 }
 
 /// Namespace and name of what `object` refers to.
-pub fn target<'a>(object: &'a Value, reference: &'a Value) -> (&'a str, &'a str) {
+pub(super) fn target<'a>(object: &'a Value, reference: &'a Value) -> (&'a str, &'a str) {
     (
         or(&reference["namespace"], namespace(object)),
         text(&reference["name"]),
@@ -89,7 +88,7 @@ pub fn target<'a>(object: &'a Value, reference: &'a Value) -> (&'a str, &'a str)
 }
 
 /// What makes a controller look at an object anew, with `inputs` from elsewhere.
-pub fn occasion(object: &Value, inputs: &str) -> String {
+pub(super) fn occasion(object: &Value, inputs: &str) -> String {
     let metadata = &object["metadata"];
     let (generation, requested) = (
         &metadata["generation"],
@@ -99,11 +98,11 @@ pub fn occasion(object: &Value, inputs: &str) -> String {
 }
 
 impl Context {
-    pub fn wake_at(&mut self, time: Instant) {
+    pub(super) fn wake_at(&mut self, time: Instant) {
         self.alarm = Some(self.alarm.map_or(time, |alarm| alarm.min(time)));
     }
 
-    pub fn is_due(&mut self, object: &Value, inputs: &str) -> bool {
+    pub(super) fn is_due(&mut self, object: &Value, inputs: &str) -> bool {
         match self.attempts.get(&uid(object)) {
             Some((last, due)) if *last == occasion(object, inputs) && *due > Instant::now() => {
                 self.wake_at(*due);
@@ -114,7 +113,7 @@ impl Context {
     }
 
     /// Notes a reconciliation, which is repeated after `pause` if nothing changes.
-    pub fn rest(&mut self, object: &Value, inputs: &str, pause: Duration) {
+    pub(super) fn rest(&mut self, object: &Value, inputs: &str, pause: Duration) {
         let due = Instant::now() + pause;
         self.attempts
             .insert(uid(object), (occasion(object, inputs), due));
@@ -122,13 +121,13 @@ impl Context {
     }
 
     /// The folder with the content of an artifact.
-    pub fn artifact(&self, digest: &str) -> PathBuf {
+    pub(super) fn artifact(&self, digest: &str) -> PathBuf {
         let name = digest.replace(|it: char| !it.is_ascii_alphanumeric(), "-");
         self.home.0.join(format!("artifact-{name}"))
     }
 
     /// Makes a folder the content of an artifact, unless that has one.
-    pub fn store(&self, folder: &Path, digest: &str) -> Result<(), String> {
+    pub(super) fn store(&self, folder: &Path, digest: &str) -> Result<(), String> {
         let place = self.artifact(digest);
         match place.exists() {
             true => Ok(()),
@@ -137,12 +136,12 @@ impl Context {
     }
 
     /// A folder that is removed when it is dropped.
-    pub fn scratch(&self) -> Result<tempfile::TempDir, String> {
+    pub(super) fn scratch(&self) -> Result<tempfile::TempDir, String> {
         tempfile::tempdir_in(&self.home.0).map_err(|it| it.to_string())
     }
 
     /// The path of an object; the namespace counts only if its kind has namespaces.
-    pub async fn path(
+    pub(super) async fn path(
         &mut self,
         version: &str,
         kind: &str,
@@ -172,7 +171,7 @@ impl Context {
         ))
     }
 
-    pub async fn find(
+    pub(super) async fn find(
         &mut self,
         version: &str,
         kind: &str,
@@ -183,7 +182,7 @@ impl Context {
     }
 
     /// As [`Self::find`], for an object that must be there.
-    pub async fn get(
+    pub(super) async fn get(
         &mut self,
         version: &str,
         kind: &str,
@@ -195,7 +194,7 @@ impl Context {
     }
 
     /// The data of a Secret or a ConfigMap.
-    pub async fn data(
+    pub(super) async fn data(
         &mut self,
         kind: &str,
         key: (&str, &str),

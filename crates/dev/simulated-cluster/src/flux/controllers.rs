@@ -41,7 +41,7 @@ struct Controllers {
 }
 
 /// Runs for ever.
-pub async fn run(mut context: Context) {
+pub(super) async fn run(mut context: Context) {
     let wake = context.wake.clone();
     for path in [DEPLOYMENTS, "/api/v1/secrets", "/api/v1/configmaps"] {
         context.api.watch(path, &wake);

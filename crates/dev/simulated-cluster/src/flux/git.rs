@@ -17,10 +17,10 @@ use super::report::{Report, digest};
 use crate::api::{namespace, text};
 
 /// The bare repository, in the home.
-pub const REMOTE: &str = "remotes/cluster.git";
+pub(super) const REMOTE: &str = "remotes/cluster.git";
 
 /// The key `sops` of encrypted files is renamed to this, since `flux build` would blank their values.
-pub const SEALED: &str = "sealed-by-sops-metadata";
+pub(super) const SEALED: &str = "sealed-by-sops-metadata";
 
 /// How often the references of the remote are read.
 const LOOK: Duration = Duration::from_millis(100);
@@ -50,7 +50,7 @@ fn references(home: &Home) -> String {
 }
 
 /// Notifies of each push, for ever.
-pub async fn watch(home: Home, wake: Arc<Notify>) {
+pub(super) async fn watch(home: Home, wake: Arc<Notify>) {
     let mut known = String::new();
     loop {
         tokio::time::sleep(LOOK).await;
@@ -62,7 +62,7 @@ pub async fn watch(home: Home, wake: Arc<Notify>) {
     }
 }
 
-pub async fn reconcile(context: &mut Context, source: &Value) -> Option<Report> {
+pub(super) async fn reconcile(context: &mut Context, source: &Value) -> Option<Report> {
     let inputs = references(&context.home);
     if !context.is_due(source, &inputs) {
         return None;

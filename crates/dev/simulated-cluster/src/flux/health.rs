@@ -12,7 +12,7 @@ use crate::api::{condition, name, namespace, text};
 const LOOK: Duration = Duration::from_millis(500);
 
 /// As `Deployment/flux-system/helm-controller`.
-pub fn describe(object: &Value) -> String {
+pub(super) fn describe(object: &Value) -> String {
     match (text(&object["kind"]), namespace(object)) {
         (kind, "") => format!("{kind}/{}", name(object)),
         (kind, namespace) => format!("{kind}/{namespace}/{}", name(object)),
@@ -43,7 +43,7 @@ fn status(object: &Value) -> &'static str {
 }
 
 /// A wait that goes on over several rounds.
-pub struct Wait {
+pub(super) struct Wait {
     /// Those that were not yet seen to be current.
     objects: Vec<Value>,
     pub since: Instant,
@@ -51,7 +51,7 @@ pub struct Wait {
 }
 
 impl Wait {
-    pub fn new(objects: Vec<Value>, timeout: Duration) -> Self {
+    pub(super) fn new(objects: Vec<Value>, timeout: Duration) -> Self {
         Self {
             objects,
             since: Instant::now(),
@@ -60,7 +60,7 @@ impl Wait {
     }
 
     /// None while it goes on.
-    pub async fn poll(&mut self, context: &mut Context) -> Option<Result<(), String>> {
+    pub(super) async fn poll(&mut self, context: &mut Context) -> Option<Result<(), String>> {
         let mut pending = Vec::new();
         for object in std::mem::take(&mut self.objects) {
             let (version, kind) = (text(&object["apiVersion"]), text(&object["kind"]));

@@ -19,7 +19,7 @@ use crate::api::{items, namespace, text};
 const INTERVAL: Duration = Duration::from_secs(3600);
 
 #[derive(Default)]
-pub struct Instances {
+pub(super) struct Instances {
     /// What `flux install` has printed, by its arguments.
     exports: BTreeMap<Vec<String>, Vec<Value>>,
     /// By uid, those that wait for their objects: the occasion, the revision, the inventory, the wait.
@@ -27,7 +27,11 @@ pub struct Instances {
 }
 
 impl Instances {
-    pub async fn reconcile(&mut self, context: &mut Context, object: &Value) -> Option<Report> {
+    pub(super) async fn reconcile(
+        &mut self,
+        context: &mut Context,
+        object: &Value,
+    ) -> Option<Report> {
         if !context.is_due(object, "") {
             return None;
         }

@@ -13,10 +13,10 @@ use crate::api::{condition, items, text};
 
 /// By uid, those that are applied and wait for their objects: the occasion, the inventory, the wait.
 #[derive(Default)]
-pub struct Kustomizations(BTreeMap<String, (String, Value, Wait)>);
+pub(super) struct Kustomizations(BTreeMap<String, (String, Value, Wait)>);
 
 /// Refuses unless all of `dependsOn` are ready; gives them with their names.
-pub async fn dependencies(
+pub(super) async fn dependencies(
     context: &mut Context,
     object: &Value,
 ) -> Result<Vec<(String, Value)>, String> {
@@ -60,7 +60,7 @@ async fn check_dependencies(
 }
 
 impl Kustomizations {
-    pub async fn reconcile(
+    pub(super) async fn reconcile(
         &mut self,
         context: &mut Context,
         object: &Value,

@@ -24,10 +24,10 @@ pub fn missing_programs() -> Vec<&'static str> {
 
 /// The folder in which programs run, and which is their home.
 #[derive(Clone)]
-pub struct Home(pub PathBuf);
+pub(super) struct Home(pub PathBuf);
 
 impl Home {
-    pub fn command(&self, program: &str, arguments: &[&str]) -> Command {
+    pub(super) fn command(&self, program: &str, arguments: &[&str]) -> Command {
         let mut command = Command::new(nico_requirements::find(program).unwrap_or(program.into()));
         command.args(arguments).current_dir(&self.0).env_clear();
         command
@@ -41,7 +41,7 @@ impl Home {
 }
 
 /// Gives standard output and standard error; after a failure, the program's message.
-pub async fn run(mut command: Command, input: &str) -> Result<(String, String), String> {
+pub(super) async fn run(mut command: Command, input: &str) -> Result<(String, String), String> {
     let program = command.as_std().get_program().display().to_string();
     let failed = |error| format!("cannot run {program}: {error}");
     command

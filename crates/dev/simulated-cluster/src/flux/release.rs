@@ -33,14 +33,18 @@ struct Action {
 }
 
 #[derive(Default)]
-pub struct Releases {
+pub(super) struct Releases {
     running: BTreeMap<String, Action>,
     /// By uid: the inputs of the last run, and how often they have failed.
     failures: BTreeMap<String, (String, i64)>,
 }
 
 impl Releases {
-    pub async fn reconcile(&mut self, context: &mut Context, object: &Value) -> Option<Report> {
+    pub(super) async fn reconcile(
+        &mut self,
+        context: &mut Context,
+        object: &Value,
+    ) -> Option<Report> {
         if let Some(action) = self.running.get_mut(&uid(object)) {
             let outcome = action.outcome.try_recv().ok()?;
             let action = self.running.remove(&uid(object))?;

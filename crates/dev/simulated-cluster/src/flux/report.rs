@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::context::{Context, REQUESTED_AT, message, sha256};
 use crate::api::{name, namespace, new_condition, now, text, unless};
 
-pub struct Report {
+pub(super) struct Report {
     /// Type, status and reason of Ready, and of the conditions that have its message too.
     conditions: Vec<[&'static str; 3]>,
     message: String,
@@ -22,30 +22,35 @@ impl Report {
         }
     }
 
-    pub fn ready(reason: &'static str, message: String) -> Self {
+    pub(super) fn ready(reason: &'static str, message: String) -> Self {
         Self::new("True", reason, message)
     }
 
-    pub fn failed(reason: &'static str, message: String) -> Self {
+    pub(super) fn failed(reason: &'static str, message: String) -> Self {
         Self::new("False", reason, message).and(["Reconciling", "True", "ProgressingWithRetry"])
     }
 
     /// A failure that is not tried again.
-    pub fn stalled(reason: &'static str, message: String) -> Self {
+    pub(super) fn stalled(reason: &'static str, message: String) -> Self {
         Self::new("False", reason, message).and(["Stalled", "True", reason])
     }
 
-    pub fn progressing(message: String) -> Self {
+    pub(super) fn progressing(message: String) -> Self {
         Self::new("Unknown", "Progressing", message).and(["Reconciling", "True", "Progressing"])
     }
 
     /// Of a source. Its artifact stays.
-    pub fn not_fetched(reason: &'static str, message: String) -> Self {
+    pub(super) fn not_fetched(reason: &'static str, message: String) -> Self {
         Self::failed(reason, message).and(["FetchFailed", "True", reason])
     }
 
     /// Of a source whose content is in the folder of [`digest`].
-    pub fn stored(source: &Value, revision: &str, reason: &'static str, message: String) -> Self {
+    pub(super) fn stored(
+        source: &Value,
+        revision: &str,
+        reason: &'static str,
+        message: String,
+    ) -> Self {
         let (old, digest) = (&source["status"]["artifact"], digest(source, revision));
         let kind = text(&source["kind"]).to_lowercase();
         let path = format!(
@@ -64,22 +69,22 @@ impl Report {
         stored.with("artifact", artifact)
     }
 
-    pub fn and(mut self, condition: [&'static str; 3]) -> Self {
+    pub(super) fn and(mut self, condition: [&'static str; 3]) -> Self {
         self.conditions.push(condition);
         self
     }
 
-    pub fn with(mut self, field: &str, value: Value) -> Self {
+    pub(super) fn with(mut self, field: &str, value: Value) -> Self {
         self.fields[field] = value;
         self
     }
 
-    pub fn is_ready(&self) -> bool {
+    pub(super) fn is_ready(&self) -> bool {
         self.conditions[0][1] == "True"
     }
 
     /// Writes the status, if it is news.
-    pub async fn write(self, context: &mut Context, object: &Value) -> Result<(), String> {
+    pub(super) async fn write(self, context: &mut Context, object: &Value) -> Result<(), String> {
         let (metadata, mut status) = (&object["metadata"], self.fields);
         let shortened: String = self.message.chars().take(20_000).collect();
         let conditions = self.conditions.iter().map(|&[kind, status, reason]| {
@@ -109,7 +114,7 @@ impl Report {
 }
 
 /// The digest of an artifact. There is no archive, so it is made of the source and the revision.
-pub fn digest(source: &Value, revision: &str) -> String {
+pub(super) fn digest(source: &Value, revision: &str) -> String {
     format!(
         "sha256:{}",
         sha256(&format!("{} {revision}", source["metadata"]["uid"]))

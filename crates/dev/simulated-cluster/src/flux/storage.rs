@@ -14,7 +14,11 @@ use crate::api::{Api, name, text};
 
 /// The newest revision of a release; null if there is none. One that is pending is marked as failed,
 /// without which helm refuses to go on.
-pub async fn last_release(api: &Api, namespace: &str, release: &str) -> Result<Value, String> {
+pub(super) async fn last_release(
+    api: &Api,
+    namespace: &str,
+    release: &str,
+) -> Result<Value, String> {
     let secrets = format!("/api/v1/namespaces/{namespace}/secrets");
     let path = format!("{secrets}?labelSelector=owner%3Dhelm,name%3D{release}");
     let number = |it: &Value| {

@@ -33,7 +33,9 @@ pub(super) struct Identity {
 }
 
 impl Identity {
-    pub fn for_tls(&self) -> Result<(CertificateDer<'static>, PrivateKeyDer<'static>), Error> {
+    pub(super) fn for_tls(
+        &self,
+    ) -> Result<(CertificateDer<'static>, PrivateKeyDer<'static>), Error> {
         let key = self.key.replace(ED25519, "PRIVATE KEY");
         Ok((
             CertificateDer::from_pem_slice(self.certificate.as_bytes())?,

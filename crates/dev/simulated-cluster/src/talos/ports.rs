@@ -54,7 +54,7 @@ pub(super) fn listen(address: SocketAddr) -> io::Result<TcpListener> {
 
 impl Ports {
     /// Runs for ever.
-    pub async fn run(self, reboot_time: Duration) {
+    pub(super) async fn run(self, reboot_time: Duration) {
         let (mut open, step) = (Vec::new(), reboot_time / STEPS);
         let mut due = Some(Instant::now());
         loop {

@@ -70,12 +70,12 @@ pub(super) struct Declaration {
 }
 
 impl Declaration {
-    pub fn endpoint(&self) -> String {
+    pub(super) fn endpoint(&self) -> String {
         format!("https://{}:{KUBERNETES_PORT}", self.vip)
     }
 
     /// Paths and contents, but for the secrets and the credentials that are made of them.
-    pub fn files(&self) -> Vec<(String, String)> {
+    pub(super) fn files(&self) -> Vec<(String, String)> {
         let key = age::pq::Identity::generate();
         let (recipient, secret) = (key.to_public(), key.to_string());
         let (talos, kubernetes) = (self.talos.tag(), self.kubernetes.tag());
@@ -113,7 +113,7 @@ impl Declaration {
     }
 
     /// The input of `nico bootstrap`. Talos goes onto the SATA disks, by their serial numbers.
-    pub fn cluster_toml(&self, repository_url: &str, chart_mirror: &str) -> String {
+    pub(super) fn cluster_toml(&self, repository_url: &str, chart_mirror: &str) -> String {
         let (vip, schematic) = (self.vip, &self.schematic);
         let (talos, kubernetes) = (self.talos.tag(), self.kubernetes.tag());
         let network = Ipv4Addr::from_bits(vip.to_bits() & !0xff);
@@ -180,7 +180,7 @@ impl Declaration {
 
 fn entry(path: &str, content: &[u8]) -> String {
     let hash = Sha256::digest(content);
-    let hash: String = hash.iter().map(|byte| format!("{byte:02x}")).collect();
+    let hash = hex::encode(hash);
     format!("{hash}  {path}")
 }
 

@@ -11,12 +11,12 @@ pub(super) struct Secrets(pub Value);
 
 impl Secrets {
     /// A key of RSA would take longer than all the rest of a start.
-    pub fn generate() -> Result<Self, Error> {
+    pub(super) fn generate() -> Result<Self, Error> {
         Ok(Self(generate_secrets(ServiceAccountKey::Ecdsa)?))
     }
 
     /// The CA of the Talos API (`os`) or of Kubernetes (`k8s`).
-    pub fn authority(&self, name: &str) -> Authority {
+    pub(super) fn authority(&self, name: &str) -> Authority {
         let part = |key| self.0["certs"][name][key].as_str().unwrap_or_default();
         Authority {
             certificate: part("crt").to_owned(),
@@ -24,14 +24,18 @@ impl Secrets {
         }
     }
 
-    pub fn to_yaml(&self) -> String {
+    pub(super) fn to_yaml(&self) -> String {
         let mut yaml = String::new();
         write(&self.0, 0, &mut yaml);
         yaml
     }
 
     /// A configuration that was made of these secrets, with those of `other` in their places.
-    pub fn exchange(&self, other: &Self, made: &Configuration) -> Result<Configuration, Error> {
+    pub(super) fn exchange(
+        &self,
+        other: &Self,
+        made: &Configuration,
+    ) -> Result<Configuration, Error> {
         let mut text = made.text.clone();
         for (old, new) in leaves(&self.0).into_iter().zip(leaves(&other.0)) {
             text = text.replace(old, new);

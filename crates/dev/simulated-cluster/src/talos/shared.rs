@@ -26,7 +26,7 @@ pub(super) struct Follower {
 
 impl Follower {
     /// Sends what is new; false when the stream has ended.
-    pub fn feed(&mut self, world: &mut World) -> bool {
+    pub(super) fn feed(&mut self, world: &mut World) -> bool {
         let api = world.machines[self.machine].api();
         if api.is_none_or(|api| api.serial != self.serial) {
             let _ = self.sender.send(Err(Refusal::gone()));
@@ -60,7 +60,7 @@ pub(super) struct Shared {
 }
 
 impl Shared {
-    pub fn new(world: World) -> Self {
+    pub(super) fn new(world: World) -> Self {
         Self {
             state: Mutex::new(State {
                 world,
@@ -77,18 +77,18 @@ impl Shared {
     }
 
     /// For what has no consequences for a machine.
-    pub fn look<T>(&self, look: impl FnOnce(&mut State) -> T) -> T {
+    pub(super) fn look<T>(&self, look: impl FnOnce(&mut State) -> T) -> T {
         look(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    pub fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+    pub(super) fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let result = self.step(change);
         self.disturbed.notify_one();
         result
     }
 
     /// A change by the clock itself.
-    pub fn step<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+    pub(super) fn step<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let result = self.look(|state| {
             state.world.now = self.start.elapsed();
             let result = change(state);
@@ -101,11 +101,11 @@ impl Shared {
         result
     }
 
-    pub fn changes(&self) -> watch::Receiver<()> {
+    pub(super) fn changes(&self) -> watch::Receiver<()> {
         self.changes.subscribe()
     }
 
-    pub async fn until(&self, mut condition: impl FnMut(&mut State) -> bool) {
+    pub(super) async fn until(&self, mut condition: impl FnMut(&mut State) -> bool) {
         let mut changes = self.changes();
         while !self.look(&mut condition) {
             // The sender lives as long as `self`.

@@ -71,7 +71,7 @@ pub(super) struct Running {
 }
 
 impl Running {
-    pub fn talosconfig(&self, role: &str) -> Result<String, certificates::Error> {
+    pub(super) fn talosconfig(&self, role: &str) -> Result<String, certificates::Error> {
         talosconfig(&self.declaration, &self.secrets, role)
     }
 }

@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 
 use crate::{admin, installer, start};
 
-pub async fn get(client: &kube::Client, path: &str) -> Value {
+pub(crate) async fn get(client: &kube::Client, path: &str) -> Value {
     let request = http::Request::get(path).body(Vec::new()).unwrap();
     client.request(request).await.unwrap()
 }
@@ -31,7 +31,7 @@ async fn client(cluster: &Cluster, server: Option<Ipv4Addr>) -> kube::Client {
     connect(&text).await
 }
 
-pub async fn connect(kubeconfig: &str) -> kube::Client {
+pub(crate) async fn connect(kubeconfig: &str) -> kube::Client {
     let (kubeconfig, options) = (
         Kubeconfig::from_yaml(kubeconfig).unwrap(),
         KubeConfigOptions::default(),

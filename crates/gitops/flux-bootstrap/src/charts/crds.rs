@@ -157,10 +157,7 @@ fn key(source: &Crds) -> String {
         }
     };
     let digest = Sha256::digest(text);
-    let digits: String = digest[..8]
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect();
+    let digits = hex::encode(&digest[..8]);
     format!("crds-{digits}")
 }
 

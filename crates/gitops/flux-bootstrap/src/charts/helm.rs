@@ -21,7 +21,7 @@ pub(super) struct Helm {
 }
 
 impl Helm {
-    pub async fn find() -> Result<Self, Error> {
+    pub(super) async fn find() -> Result<Self, Error> {
         let printed = run(&["version".to_owned(), "--short".to_owned()], PREPARATION).await?;
         match printed.trim().trim_start_matches('v').split('.').next() {
             Some("3") => Ok(Self { major: 3 }),
@@ -34,7 +34,11 @@ impl Helm {
     }
 
     /// The objects and CRDs of a chart, as YAML.
-    pub async fn template(&self, release: &Release, kubernetes: &str) -> Result<String, Error> {
+    pub(super) async fn template(
+        &self,
+        release: &Release,
+        kubernetes: &str,
+    ) -> Result<String, Error> {
         let values = memory(&release.values.to_string())?;
         let mut arguments =
             Vec::from(["template", "--include-crds", "--no-hooks"].map(str::to_owned));
@@ -44,7 +48,7 @@ impl Helm {
     }
 
     /// Installs or upgrades.
-    pub async fn deploy(
+    pub(super) async fn deploy(
         &self,
         release: &Release,
         action: Action,

@@ -41,7 +41,7 @@ pub(super) enum Action {
 
 impl History {
     /// Reads the Secrets of a release; none if there are none. The error is the name of a damaged Secret.
-    pub fn of(secrets: Vec<Value>) -> Result<Option<Self>, String> {
+    pub(super) fn of(secrets: Vec<Value>) -> Result<Option<Self>, String> {
         let label = |secret: &Value, key: &str| {
             secret["metadata"]["labels"][key]
                 .as_str()
@@ -65,13 +65,13 @@ impl History {
         }))
     }
 
-    pub fn status(&self) -> &str {
+    pub(super) fn status(&self) -> &str {
         self.record["info"]["status"].as_str().unwrap_or_default()
     }
 
     /// If the revision is pending, which is Helm's lock: its Secret, with the revision failed. helm-controller
     /// unlocks a release in the same way.
-    pub fn unlocked(&self) -> Option<Value> {
+    pub(super) fn unlocked(&self) -> Option<Value> {
         if !self.status().starts_with("pending-") {
             return None;
         }

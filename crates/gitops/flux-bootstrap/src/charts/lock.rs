@@ -20,7 +20,11 @@ const DURATION: Duration = Duration::from_secs(30);
 pub(super) struct Lock(Value);
 
 impl Lock {
-    pub async fn take(target: &Target, timeout: Duration, tell: Tell<'_>) -> Result<Self, Error> {
+    pub(super) async fn take(
+        target: &Target,
+        timeout: Duration,
+        tell: Tell<'_>,
+    ) -> Result<Self, Error> {
         let (start, path) = (Instant::now(), format!("{LEASES}/{NAME}"));
         let mut seen: Option<(Value, Instant)> = None;
         loop {
@@ -65,7 +69,7 @@ impl Lock {
     }
 
     /// Renews the Lease, and ends only if another run has taken it. An API server that is away takes it from nobody.
-    pub async fn keep(&mut self, target: &Target) -> Error {
+    pub(super) async fn keep(&mut self, target: &Target) -> Error {
         let holder = self.0["spec"]["holderIdentity"]
             .as_str()
             .unwrap_or_default()
@@ -86,7 +90,7 @@ impl Lock {
     }
 
     /// Frees the Lease. If that fails, it expires.
-    pub async fn release(mut self, target: &Target) {
+    pub(super) async fn release(mut self, target: &Target) {
         let _ = self.write(target, "").await;
     }
 

@@ -79,18 +79,18 @@ impl<'a> Layers<'a> {
     }
 
     /// The last layer that has a field wins.
-    pub fn get(&self, key: &str) -> Option<&'a Node> {
+    pub(super) fn get(&self, key: &str) -> Option<&'a Node> {
         self.all(key).pop()
     }
 
     /// Lists are joined.
-    pub fn list(&self, key: &str) -> Vec<&'a Node> {
+    pub(super) fn list(&self, key: &str) -> Vec<&'a Node> {
         self.all(key).into_iter().flat_map(Node::items).collect()
     }
 }
 
 impl<'a> File<'a> {
-    pub fn read(repository: &'a Repository, path: &'a str) -> Result<Self, String> {
+    pub(super) fn read(repository: &'a Repository, path: &'a str) -> Result<Self, String> {
         let (folder, name) = path.rsplit_once('/').unwrap_or((".", path));
         let mut file = Self {
             repository,
@@ -139,21 +139,21 @@ impl<'a> File<'a> {
     }
 
     /// `FILE:LINE`.
-    pub fn place(&self, at: Location) -> String {
+    pub(super) fn place(&self, at: Location) -> String {
         let line = self.repository.sources.position(at).line;
         format!("{}:{line}", self.repository.path(at.file))
     }
 
-    pub fn wrong(&self, at: Location, problem: &str) -> String {
+    pub(super) fn wrong(&self, at: Location, problem: &str) -> String {
         format!("{}: {problem}", self.place(at))
     }
 
-    pub fn text(&self, node: &'a Node) -> Result<&'a str, String> {
+    pub(super) fn text(&self, node: &'a Node) -> Result<&'a str, String> {
         node.scalar_text()
             .ok_or_else(|| self.wrong(node.at, "expected a string"))
     }
 
-    pub fn flag(&self, node: Option<&Node>) -> Result<Option<bool>, String> {
+    pub(super) fn flag(&self, node: Option<&Node>) -> Result<Option<bool>, String> {
         match node.map(|node| (node.at, &node.value)) {
             None => Ok(None),
             Some((_, Value::Bool(flag))) => Ok(Some(*flag)),
@@ -162,7 +162,7 @@ impl<'a> File<'a> {
     }
 
     /// Refuses anything but a mapping with these fields, and lists that are none.
-    pub fn check(&self, node: &Node, known: &[&[&str]]) -> Result<(), String> {
+    pub(super) fn check(&self, node: &Node, known: &[&[&str]]) -> Result<(), String> {
         const LISTS: &[&str] = &[
             "releases",
             "repositories",
@@ -192,14 +192,14 @@ impl<'a> File<'a> {
         Ok(())
     }
 
-    pub fn list(&self, key: &str) -> Vec<&'a Node> {
+    pub(super) fn list(&self, key: &str) -> Vec<&'a Node> {
         self.parts
             .iter()
             .flat_map(|part| part.items_of(key))
             .collect()
     }
 
-    pub fn layers(&self, release: &'a Node) -> Result<Layers<'a>, String> {
+    pub(super) fn layers(&self, release: &'a Node) -> Result<Layers<'a>, String> {
         let mut layers = Layers(Vec::new());
         let defaults = self
             .parts

@@ -26,13 +26,13 @@ pub(super) struct Scope<'a> {
 
 impl Scope<'_> {
     /// The text that a template makes.
-    pub fn render(&self, template: &str) -> Result<String, String> {
+    pub(super) fn render(&self, template: &str) -> Result<String, String> {
         let dot = json!({"Release": {"Name": self.name, "Namespace": self.namespace}});
         render(self, template, dot, 0)
     }
 
     /// The path from the root. `ROOT_DIR` is empty here, so that an absolute path is one from the root.
-    pub fn path(&self, written: &str) -> Result<String, String> {
+    pub(super) fn path(&self, written: &str) -> Result<String, String> {
         let path = match written.strip_prefix('/') {
             Some(rest) => join(".", rest),
             None => join(self.folder, written),
@@ -41,7 +41,7 @@ impl Scope<'_> {
     }
 
     /// The text of a file.
-    pub fn read(&self, written: &str) -> Result<String, String> {
+    pub(super) fn read(&self, written: &str) -> Result<String, String> {
         let path = self.path(written)?;
         let sources = &self.repository.sources;
         let loaded = sources

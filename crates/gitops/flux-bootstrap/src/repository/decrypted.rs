@@ -19,7 +19,7 @@ pub(super) struct Decrypted {
 }
 
 impl Decrypted {
-    pub fn of(repository: Repository, keys: &Keys) -> Self {
+    pub(super) fn of(repository: Repository, keys: &Keys) -> Self {
         let documents = repository.documents.iter();
         let encrypted =
             documents.filter(|it| it.root.get("sops").is_some() && Object::is_one(&it.root));
@@ -53,7 +53,7 @@ impl Decrypted {
     }
 
     /// The Secrets that the template's bootstrap applies, in whichever generation.
-    pub fn secrets(&self) -> Result<Vec<Manifest>, String> {
+    pub(super) fn secrets(&self) -> Result<Vec<Manifest>, String> {
         let repository = &self.repository;
         let mut secrets: Vec<Manifest> = Vec::new();
         for (file, source) in repository

@@ -32,10 +32,7 @@ pub(super) fn suffix(object: &Object) -> String {
     }
     let text = go_json::text(&Value::Object(fields), false);
     let digest = Sha256::digest(text.as_bytes());
-    let hex = digest
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect::<String>();
+    let hex = hex::encode(digest);
     hex.chars().take(10).map(harmless).collect()
 }
 

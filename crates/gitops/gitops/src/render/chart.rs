@@ -205,10 +205,7 @@ pub(super) fn digest(parts: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Strin
         .into_iter()
         .fold(Sha256::new(), Digest::chain_update)
         .finalize();
-    digest[..12]
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect()
+    hex::encode(&digest[..12])
 }
 
 /// Reasons for not rendering a release.

@@ -104,10 +104,7 @@ fn fingerprint(file: &str, finding: &Finding, seen: &mut BTreeMap<String, u32>) 
         &finding.message,
     ];
     let digest = Sha256::digest(parts.join("\0").as_bytes());
-    let hex: String = digest[..16]
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect();
+    let hex = hex::encode(&digest[..16]);
     let number = seen.entry(hex.clone()).or_default();
     *number += 1;
     format!("{hex}:{number}")

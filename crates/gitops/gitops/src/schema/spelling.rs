@@ -39,7 +39,7 @@ static KNOWN: LazyLock<Vec<Known>> = LazyLock::new(|| {
 });
 
 /// The mistake in `apiVersion` or `kind` of an object without a schema, if it has one.
-pub fn check(object: &Object) -> Option<Problem> {
+pub(crate) fn check(object: &Object) -> Option<Problem> {
     let (group, kind) = (object.group(), object.kind());
     let of_group = || KNOWN.iter().filter(move |known| known.group == group);
     if object.api_version().contains("${") || of_group().any(|known| known.kind == kind) {

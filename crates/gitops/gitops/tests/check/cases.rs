@@ -14,7 +14,7 @@ use nico_gitops::{Config, Severity, config, disk, rules};
 use crate::tree;
 
 /// `SEVERITY RULE`, and the texts of each finding.
-pub fn findings(root: &Path, check: &Check<'_>) -> Vec<(String, String)> {
+pub(crate) fn findings(root: &Path, check: &Check<'_>) -> Vec<(String, String)> {
     let repository = disk::load(root).expect("the folder is there");
     let (report, _) = check.run(root, &repository).expect("a report");
     let causes = report.causes().into_iter().map(|cause| {

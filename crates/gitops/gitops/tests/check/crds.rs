@@ -3,7 +3,7 @@
 use std::fs;
 
 /// Supplies the files in `crds/`. They are read at run time, so that changing them rebuilds nothing.
-pub fn supply() {
+pub(crate) fn supply() {
     nico_gitops::schema::supply_crds(|| {
         let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../crds");
         let files = fs::read_dir(directory).expect("the directory is readable");

@@ -8,7 +8,7 @@ use std::os::unix::fs::symlink;
 
 use tempfile::TempDir;
 
-pub fn write(text: &str) -> TempDir {
+pub(crate) fn write(text: &str) -> TempDir {
     let folder = tempfile::tempdir().expect("a folder");
     for file in format!("\n{text}").split("\n-- ").skip(1) {
         let (head, content) = file.split_once('\n').unwrap_or((file, ""));

@@ -63,7 +63,7 @@ pub enum CertificateNameError {
 /// `None` if the certificate is valid for `host`, and otherwise one of the names that it is valid for.
 /// In both cases the certificate must be signed by the CA `authority` (base64-encoded PEM). Only a TLS
 /// handshake is performed; no application data is sent.
-pub async fn server_name(
+pub(super) async fn server_name(
     authority: &str,
     host: &str,
     port: u16,

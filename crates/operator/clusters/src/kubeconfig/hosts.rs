@@ -17,7 +17,7 @@ const SLOW_TIMEOUT: Duration = Duration::from_mins(1);
 pub struct Script<'a>(pub &'a str);
 
 /// The exit code and output of a script.
-pub type Output = nico_ssh::Output;
+pub(super) type Output = nico_ssh::Output;
 
 /// A way to run scripts on machines.
 #[async_trait]

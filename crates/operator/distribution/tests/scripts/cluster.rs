@@ -14,7 +14,7 @@ use crate::host::{Certificates, Host};
 
 /// Polls until `check` returns a value.
 #[track_caller]
-pub fn eventually<T>(description: &str, mut check: impl FnMut() -> Option<T>) -> T {
+pub(crate) fn eventually<T>(description: &str, mut check: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + Duration::from_secs(90);
     loop {
         if let Some(value) = check() {
@@ -25,7 +25,7 @@ pub fn eventually<T>(description: &str, mut check: impl FnMut() -> Option<T>) ->
     }
 }
 
-pub struct Member {
+pub(crate) struct Member {
     pub host: Host,
     name: String,
     distribution: Distribution,
@@ -37,7 +37,7 @@ pub struct Member {
 impl Member {
     /// Waits for a report of this member that satisfies `condition`.
     #[track_caller]
-    pub fn report(&self, condition: impl Fn(&Report) -> bool) -> Report {
+    pub(crate) fn report(&self, condition: impl Fn(&Report) -> bool) -> Report {
         eventually(&self.name, || match self.host.inspect().etcd {
             LocalEtcd::Running(report) if condition(&report) => Some(report),
             _ => None,
@@ -46,11 +46,11 @@ impl Member {
 
     /// Waits until the member has a leader and lists this many members.
     #[track_caller]
-    pub fn report_of(&self, members: usize) -> Report {
+    pub(crate) fn report_of(&self, members: usize) -> Report {
         self.report(|report| report.leader.is_some() && report.members.len() == members)
     }
 
-    pub fn stop(&mut self) {
+    pub(crate) fn stop(&mut self) {
         if let Some(mut process) = self.process.take() {
             let _ = process.kill();
             let _ = process.wait();
@@ -70,7 +70,7 @@ impl Drop for Member {
     }
 }
 
-pub struct Cluster {
+pub(crate) struct Cluster {
     pub members: Vec<Member>,
     address: String,
     tls: Certificates,
@@ -80,7 +80,7 @@ pub struct Cluster {
 
 impl Cluster {
     /// Starts one member for each distribution, and waits for a leader.
-    pub fn start(distributions: &[Distribution]) -> Self {
+    pub(crate) fn start(distributions: &[Distribution]) -> Self {
         // On a loopback address of its own, no other test takes the port of a stopped member.
         let [b, c, d, ..] = RandomState::new().hash_one(0).to_le_bytes();
         let address = format!("127.{}.{c}.{d}", b % 200 + 20);
@@ -105,7 +105,7 @@ impl Cluster {
     }
 
     /// Adds a learner and starts it.
-    pub fn add_learner(&mut self, distribution: Distribution) {
+    pub(crate) fn add_learner(&mut self, distribution: Distribution) {
         drop(self.add(distribution));
         let index = self.members.len() - 1;
         let url = &self.members[index].peer_url;
@@ -115,7 +115,7 @@ impl Cluster {
     }
 
     /// Calls the first member's JSON gateway until it accepts the request.
-    pub fn post(&self, path: &str, request: &str) {
+    pub(crate) fn post(&self, path: &str, request: &str) {
         eventually(path, || {
             let output = Command::new("curl")
                 .current_dir(self.files.path("/run").parent().unwrap())

@@ -36,21 +36,21 @@ const COMMANDS: [&str; 21] = [
 ];
 
 /// The directory of a host's hooks.
-pub const HOOKS: &str = "/etc/nico/kubernetes";
+pub(crate) const HOOKS: &str = "/etc/nico/kubernetes";
 
 fn write_script(path: &Path, script: &str) {
     fs::write(path, format!("#!/bin/sh\n{script}\n")).unwrap();
     fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
 }
 
-pub fn find(command: &str) -> Option<PathBuf> {
+pub(crate) fn find(command: &str) -> Option<PathBuf> {
     let path = env::var_os("PATH").unwrap_or_default();
     let mut candidates = env::split_paths(&path).map(|directory| directory.join(command));
     candidates.find(|candidate| candidate.is_file())
 }
 
 /// Whether the commands are installed; reports the test as skipped otherwise.
-pub fn has(commands: &[&str]) -> bool {
+pub(crate) fn has(commands: &[&str]) -> bool {
     let missing = commands.iter().find(|command| find(command).is_none());
     if let Some(command) = missing {
         nico_requirements::skip(&format!("{command} is not installed"));
@@ -59,14 +59,14 @@ pub fn has(commands: &[&str]) -> bool {
 }
 
 /// A CA, and one certificate for servers and clients, in PEM.
-pub struct Certificates {
+pub(crate) struct Certificates {
     pub ca: String,
     pub certificate: String,
     pub key: String,
 }
 
 impl Certificates {
-    pub fn new(address: &str) -> Self {
+    pub(crate) fn new(address: &str) -> Self {
         let mut ca = CertificateParams::default();
         ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         ca.distinguished_name.push(DnType::CommonName, "ca");
@@ -81,11 +81,11 @@ impl Certificates {
     }
 }
 
-pub struct Host(TempDir);
+pub(crate) struct Host(TempDir);
 
 impl Host {
     /// A host without Kubernetes. Its commands are where NixOS has them.
-    pub fn empty() -> Self {
+    pub(crate) fn empty() -> Self {
         let host = Self(TempDir::new().unwrap());
         for command in COMMANDS.into_iter().chain(["curl"]) {
             if let Some(target) = find(command) {
@@ -96,7 +96,7 @@ impl Host {
     }
 
     /// A host with the unit of a control plane that has never started.
-    pub fn with_unit(distribution: Distribution) -> Self {
+    pub(crate) fn with_unit(distribution: Distribution) -> Self {
         let host = Self::empty();
         let text = match distribution {
             Distribution::Kubeadm => "EnvironmentFile=-/var/lib/kubelet/kubeadm-flags.env",
@@ -107,37 +107,37 @@ impl Host {
     }
 
     /// The real path of a file of the host. Its directory is created.
-    pub fn path(&self, path: &str) -> PathBuf {
+    pub(crate) fn path(&self, path: &str) -> PathBuf {
         let path = self.0.path().join(path.trim_start_matches('/'));
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         path
     }
 
-    pub fn command(&self, name: &str) -> PathBuf {
+    pub(crate) fn command(&self, name: &str) -> PathBuf {
         self.path(&format!("/run/current-system/sw/bin/{name}"))
     }
 
-    pub fn write(&self, path: &str, text: &str) {
+    pub(crate) fn write(&self, path: &str, text: &str) {
         fs::write(self.path(path), text).unwrap();
     }
 
-    pub fn unit(&self, name: &str, service: &str) {
+    pub(crate) fn unit(&self, name: &str, service: &str) {
         let path = format!("/etc/systemd/system/{name}.service");
         self.write(&path, &format!("[Service]\n{service}\n"));
     }
 
     /// Installs a command that is a shell script.
-    pub fn fake(&self, name: &str, script: &str) {
+    pub(crate) fn fake(&self, name: &str, script: &str) {
         write_script(&self.command(name), script);
     }
 
     /// Installs a hook that is a shell script.
-    pub fn hook(&self, name: &str, script: &str) {
+    pub(crate) fn hook(&self, name: &str, script: &str) {
         write_script(&self.path(&format!("{HOOKS}/{name}")), script);
     }
 
     /// Runs a script; removals are retried for `seconds`.
-    pub fn run_for(&self, seconds: u32, script: &str) -> Output {
+    pub(crate) fn run_for(&self, seconds: u32, script: &str) -> Output {
         let mut shell = Command::new(self.command("sh"))
             .arg("-s")
             .env_clear()
@@ -163,7 +163,7 @@ impl Host {
 
     /// Runs a script that must succeed, and returns its output.
     #[track_caller]
-    pub fn succeeds(&self, script: &str) -> String {
+    pub(crate) fn succeeds(&self, script: &str) -> String {
         let output = self.run_for(60, script);
         let stderr = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success() && stderr.is_empty(), "{stderr}");
@@ -172,7 +172,7 @@ impl Host {
 
     /// Runs a script that must fail with this text in its explanation.
     #[track_caller]
-    pub fn fails(&self, script: &str, explanation: &str) {
+    pub(crate) fn fails(&self, script: &str, explanation: &str) {
         let output = self.run_for(1, script);
         let stderr = String::from_utf8_lossy(&output.stderr);
         assert!(!output.status.success(), "no failure: {stderr}");
@@ -180,12 +180,12 @@ impl Host {
     }
 
     #[track_caller]
-    pub fn inspect(&self) -> Inspection {
+    pub(crate) fn inspect(&self) -> Inspection {
         Inspection::parse(&self.succeeds(&script::inspect())).unwrap()
     }
 
     /// Writes the certificates and the configuration of an etcd member, as the distribution does.
-    pub fn configure_etcd(&self, distribution: Distribution, tls: &Certificates, url: &str) {
+    pub(crate) fn configure_etcd(&self, distribution: Distribution, tls: &Certificates, url: &str) {
         let data = distribution.etcd_data_directory();
         let (directory, cas, pairs) = match distribution {
             Distribution::K3s | Distribution::Rke2 => {

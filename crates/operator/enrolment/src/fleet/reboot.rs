@@ -13,9 +13,7 @@ use nico_api::kubernetes_cluster::Change;
 use nico_api::machine_operation::{OperationPhase, OperationType};
 use nico_api::reason::BlockerReason;
 use nico_api::references::LocalReference;
-use nico_api::{
-    KubernetesCluster, Machine, MachineOperation, MachineOperationSpec, labels,
-};
+use nico_api::{KubernetesCluster, Machine, MachineOperation, MachineOperationSpec, labels};
 use nico_boot::encryption;
 use nico_cluster_plan::naming;
 use nico_terminal::text::printable;

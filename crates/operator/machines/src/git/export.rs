@@ -15,20 +15,20 @@ use crate::tree;
 /// A read-only checkout of one commit, shared by all attempts that need it and removed when the
 /// last reference is dropped. The directory's modification time is the commit time.
 #[derive(Debug)]
-pub struct Export {
+pub(crate) struct Export {
     path: PathBuf,
     revisions: Option<u64>,
 }
 
 impl Export {
     /// Returns the root directory of the checkout.
-    pub fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 
     /// Returns the commit's `revCount`, if any Nix file in the commit mentions that attribute.
     #[must_use]
-    pub fn revisions(&self) -> Option<u64> {
+    pub(crate) fn revisions(&self) -> Option<u64> {
         self.revisions
     }
 }
@@ -43,7 +43,7 @@ impl Drop for Export {
 
 /// The content of the submodules in an export.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Submodules {
+pub(crate) enum Submodules {
     /// Each submodule is fetched, recursively.
     Fetch,
     /// The directory of each submodule is empty, as it is for Nix.
@@ -52,7 +52,7 @@ pub enum Submodules {
 
 impl Submodules {
     /// Reads `spec.recurseSubmodules`.
-    pub fn of(recurse: Option<bool>) -> Self {
+    pub(crate) fn of(recurse: Option<bool>) -> Self {
         match recurse {
             None | Some(true) => Self::Fetch,
             Some(false) => Self::Skip,
@@ -69,7 +69,7 @@ impl Mirror {
     ///
     /// # Errors
     /// [`MirrorError`].
-    pub async fn export(
+    pub(crate) async fn export(
         &self,
         commit: &CommitId,
         content: Submodules,

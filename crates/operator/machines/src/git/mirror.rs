@@ -19,7 +19,7 @@ use crate::metrics::configurations::ConfigurationMetrics;
 
 /// The maximum age of a cached lookup result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Freshness {
+pub(crate) enum Freshness {
     /// A result from within the cache interval is acceptable.
     Shared,
     /// The result must be newer than this request.
@@ -28,7 +28,7 @@ pub enum Freshness {
 
 /// A failed lookup. It is returned to all callers until its backoff expires.
 #[derive(Clone, Debug)]
-pub struct LookupFailure {
+pub(crate) struct LookupFailure {
     /// The error.
     pub error: Arc<MirrorError>,
     /// The time until the lookup is retried.
@@ -36,7 +36,7 @@ pub struct LookupFailure {
 }
 
 /// The mirror of one repository, accessed with one set of credentials.
-pub struct Mirror {
+pub(crate) struct Mirror {
     pub(super) key: String,
     pub(super) url: GitUrl,
     pub(super) credentials: Credentials,
@@ -93,7 +93,7 @@ impl Mirror {
     ///
     /// # Errors
     /// [`LookupFailure`].
-    pub async fn resolve(
+    pub(crate) async fn resolve(
         &self,
         reference: &str,
         freshness: Freshness,

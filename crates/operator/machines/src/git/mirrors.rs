@@ -16,7 +16,7 @@ use crate::metrics::configurations::ConfigurationMetrics;
 
 /// Settings of the Git mirrors.
 #[derive(Clone, Debug)]
-pub struct Settings {
+pub(crate) struct Settings {
     /// Directory for mirrors and exports. Only the operator's user may access it.
     pub directory: PathBuf,
     /// Whether `file` URLs may be read.
@@ -34,7 +34,7 @@ pub struct Settings {
 }
 
 /// All mirrors of the operator.
-pub struct Mirrors(Arc<Set>);
+pub(crate) struct Mirrors(Arc<Set>);
 
 /// The shared state of [`Mirrors`]. Each mirror refers to it to find the mirrors of its submodules.
 pub(super) struct Set {
@@ -53,7 +53,10 @@ impl Mirrors {
     ///
     /// # Errors
     /// Returns [`MirrorError::Storage`] if the directory cannot be created or cleaned.
-    pub fn open(settings: Settings, metrics: ConfigurationMetrics) -> Result<Self, MirrorError> {
+    pub(crate) fn open(
+        settings: Settings,
+        metrics: ConfigurationMetrics,
+    ) -> Result<Self, MirrorError> {
         let exports = settings.directory.join("exports");
         for (path, result) in [
             (&exports, remove_all(&exports)),
@@ -76,7 +79,11 @@ impl Mirrors {
     ///
     /// # Errors
     /// [`MirrorError::FileUrlNotAllowed`].
-    pub fn get(&self, url: &GitUrl, credentials: &Credentials) -> Result<Arc<Mirror>, MirrorError> {
+    pub(crate) fn get(
+        &self,
+        url: &GitUrl,
+        credentials: &Credentials,
+    ) -> Result<Arc<Mirror>, MirrorError> {
         self.0.get(url, credentials)
     }
 
@@ -84,7 +91,7 @@ impl Mirrors {
     ///
     /// # Errors
     /// Returns [`MirrorError::Storage`]. The next call retries the removal.
-    pub fn remove_unused(&self) -> Result<(), MirrorError> {
+    pub(crate) fn remove_unused(&self) -> Result<(), MirrorError> {
         self.0.remove_unused()
     }
 
@@ -92,7 +99,7 @@ impl Mirrors {
     ///
     /// # Errors
     /// Returns the last [`MirrorError`]. A failure in one mirror does not stop the others.
-    pub async fn compact(&self) -> Result<(), MirrorError> {
+    pub(crate) async fn compact(&self) -> Result<(), MirrorError> {
         let mirrors: Vec<Arc<Mirror>> = {
             let mirrors = self.0.mirrors.lock();
             let mirrors = mirrors.unwrap_or_else(PoisonError::into_inner);

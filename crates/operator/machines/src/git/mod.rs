@@ -18,9 +18,9 @@ mod submodules;
 #[cfg(test)]
 pub(crate) mod tests;
 
-pub use error::MirrorError;
-pub use export::{Export, Submodules};
-pub use mirror::Freshness;
+pub(crate) use error::MirrorError;
+pub(crate) use export::{Export, Submodules};
+pub(crate) use mirror::Freshness;
 pub(crate) use mirrors::fingerprint;
-pub use mirrors::{Mirrors, Settings};
+pub(crate) use mirrors::{Mirrors, Settings};
 pub(crate) use submodules::credentials as credentials_for;

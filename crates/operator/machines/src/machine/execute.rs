@@ -25,7 +25,7 @@ const FACTER_MANAGER: &str = "nio-machine-controller-facter";
 
 /// An error that aborts a plan.
 #[derive(Debug, Error)]
-pub enum ExecuteError {
+pub(super) enum ExecuteError {
     /// The host key could not be pinned.
     #[error("cannot pin the host key")]
     Pin(#[source] AccessError),

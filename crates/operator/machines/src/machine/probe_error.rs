@@ -9,7 +9,7 @@ use thiserror::Error;
 
 /// An error that aborts a probe.
 #[derive(Debug, Error)]
-pub enum ProbeError {
+pub(super) enum ProbeError {
     /// The SSH session could not be opened.
     #[error(transparent)]
     Connect(#[from] ConnectError),

@@ -13,7 +13,7 @@
 //! failures. The temporary key pair that it generates stays in the attempt's workspace.
 
 mod binary;
-pub mod layout;
+pub(crate) mod layout;
 
 use std::ffi::OsString;
 use std::fs::Permissions;
@@ -53,10 +53,10 @@ const LOGIN_FAILURES: [&str; 3] = [
 const MAX_LOGIN_FAILURES: usize = 5;
 
 /// Path of the marker file that identifies an installation, relative to the root of the new disk.
-pub const MARKER_PATH: &str = "var/lib/nio/installation";
+pub(crate) const MARKER_PATH: &str = "var/lib/nio/installation";
 
 /// The system that is installed.
-pub struct Payload<'a> {
+pub(crate) struct Payload<'a> {
     /// The script that erases, partitions and mounts the disks.
     pub disko_script: &'a StorePath,
     /// The system.
@@ -68,7 +68,7 @@ pub struct Payload<'a> {
 }
 
 /// The machine to install.
-pub struct Host<'a> {
+pub(crate) struct Host<'a> {
     /// The address and credentials.
     pub target: &'a Target,
     /// The host key that the machine presented during the preflight checks.
@@ -87,7 +87,7 @@ pub struct Host<'a> {
 
 impl Nix {
     /// Returns the semaphore that limits concurrent installations.
-    pub fn installation_slots(&self) -> Arc<Semaphore> {
+    pub(crate) fn installation_slots(&self) -> Arc<Semaphore> {
         Arc::clone(&self.installations)
     }
 
@@ -100,7 +100,7 @@ impl Nix {
     /// # Errors
     /// Returns [`NixError::Install`] if the disk may already be erased. Any other error means that
     /// the installation did not start.
-    pub async fn full_install(
+    pub(crate) async fn full_install(
         &self,
         payload: &Payload<'_>,
         host: &Host<'_>,
@@ -198,7 +198,7 @@ impl Nix {
 
 /// Returns the name of the phase that `line` announces, if any. The `step` function of
 /// `nixos-anywhere` announces each phase with a line such as `### Installing NixOS ###`.
-pub fn phase(line: &str) -> Option<&str> {
+pub(crate) fn phase(line: &str) -> Option<&str> {
     Some(line.strip_prefix("### ")?.trim_end_matches(" ###"))
 }
 

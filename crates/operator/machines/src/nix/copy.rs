@@ -41,7 +41,7 @@ struct Survey {
 }
 
 /// The copy of one system to one host.
-pub struct Shipment<'a> {
+pub(crate) struct Shipment<'a> {
     nix: &'a Nix,
     system: &'a StorePath,
     /// The paths that the host may lack, one a line.
@@ -126,7 +126,7 @@ impl Shipment<'_> {
     }
 
     /// The number of bytes that the host lacks, or `None` if that cannot be measured.
-    pub fn missing_bytes(&self) -> Option<u64> {
+    pub(crate) fn missing_bytes(&self) -> Option<u64> {
         self.survey.missing_bytes
     }
 
@@ -193,7 +193,7 @@ impl Shipment<'_> {
     ///
     /// # Errors
     /// [`NixError::Copy`], [`NixError::Session`].
-    pub async fn copy<E: From<NixError>>(
+    pub(crate) async fn copy<E: From<NixError>>(
         mut self,
         destination: impl Future<Output = Result<Destination, E>>,
         redactor: &Redactor,
@@ -253,7 +253,7 @@ fn stdout(output: &Output) -> Option<String> {
 
 impl Nix {
     /// Prepares the copy of a system to a host that probably has the system `base`.
-    pub async fn shipment<'a>(
+    pub(crate) async fn shipment<'a>(
         &'a self,
         system: &'a StorePath,
         base: Option<&str>,

@@ -18,7 +18,7 @@ pub(super) const ALIAS: &str = "nio-target";
 pub(super) const JUMP_ALIAS: &str = "nio-jump";
 
 /// A host that child processes can reach with `ssh`.
-pub struct Destination {
+pub(crate) struct Destination {
     pub(super) configuration: PathBuf,
     pub(super) display_name: String,
     _transport: Transport,
@@ -37,7 +37,7 @@ impl Destination {
     ///
     /// # Errors
     /// [`NixError::Agent`], [`NixError::Bridge`] or [`NixError::Storage`].
-    pub async fn prepare(
+    pub(crate) async fn prepare(
         target: &Target,
         session: &Session,
         directory: &Path,

@@ -12,7 +12,7 @@ use super::version::version_hint;
 
 /// An error from a Nix operation.
 #[derive(Debug, thiserror::Error)]
-pub enum NixError {
+pub(crate) enum NixError {
     /// The flake output failed to evaluate.
     #[error(
         "cannot evaluate the flake output {output}{}{}: {source}",
@@ -208,7 +208,7 @@ impl NixError {
     }
 
     /// Returns whether a build failed because the operator has no builder for its platform.
-    pub fn needs_other_platform(&self) -> bool {
+    pub(crate) fn needs_other_platform(&self) -> bool {
         match self {
             Self::Build { source, .. } => setup::needs_other_platform(source.tail()),
             Self::DiskLayout(error) => error.needs_other_platform(),
@@ -217,7 +217,7 @@ impl NixError {
     }
 
     /// Returns whether the failed step ran only on the operator's machine.
-    pub fn is_local(&self) -> bool {
+    pub(crate) fn is_local(&self) -> bool {
         matches!(
             self,
             Self::Evaluate { .. } | Self::Build { .. } | Self::DiskLayout(_) | Self::Storage { .. }
@@ -225,7 +225,7 @@ impl NixError {
     }
 
     /// Returns the condition reason for this error.
-    pub fn reason(&self) -> ConfigurationReason {
+    pub(crate) fn reason(&self) -> ConfigurationReason {
         if let Some(ProgramError::TimedOut { .. }) = self.process_error() {
             return ConfigurationReason::TimedOut;
         }

@@ -25,7 +25,7 @@ static DETAILS: LazyLock<String> = LazyLock::new(|| {
 
 /// An evaluated NixOS system.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Evaluated {
+pub(crate) struct Evaluated {
     /// The derivation of the system.
     pub derivation: StorePath,
     /// The derivation of the disko script, if it was requested.
@@ -45,7 +45,7 @@ impl Nix {
     /// [`NixError::Evaluate`], [`NixError::EvaluationMemory`], [`NixError::EvaluationKilled`],
     /// [`NixError::NoDiskLayout`], [`NixError::DiskLayout`], or [`NixError::UnexpectedOutput`] if
     /// the result is not a derivation.
-    pub async fn evaluate(
+    pub(crate) async fn evaluate(
         &self,
         tree: &Tree<'_>,
         attribute: &FlakeAttribute,
@@ -82,7 +82,7 @@ impl Nix {
     ///
     /// # Errors
     /// The same as for [`evaluate`](Self::evaluate).
-    pub async fn output_for_machine(
+    pub(crate) async fn output_for_machine(
         &self,
         tree: &Tree<'_>,
         attribute: &FlakeAttribute,

@@ -13,7 +13,7 @@ pub(crate) mod kubernetes;
 #[cfg(test)]
 mod loader_tests;
 mod scripts;
-pub mod space;
+pub(crate) mod space;
 pub(crate) mod staged;
 mod state;
 
@@ -26,7 +26,7 @@ use nico_process::{Redactor, printable_line, tail};
 use nico_runtime::category::{Categorized, Category};
 use nico_ssh::{RunError, Session, quote};
 
-pub use state::{Cause, HostState, Record, RecordState};
+pub(crate) use state::{Cause, HostState, Record, RecordState};
 
 /// The script, which implements both the queries and the guard.
 const GUARD: &str = concat!(
@@ -130,7 +130,7 @@ impl HostError {
 
 /// One request to activate a system.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Activation<'a> {
+pub(crate) struct Activation<'a> {
     /// The name of this attempt to apply a configuration. The host does not repeat an attempt for
     /// which it has a record.
     pub attempt: &'a str,
@@ -165,7 +165,7 @@ pub struct Activation<'a> {
 ///
 /// # Errors
 /// [`HostError`].
-pub async fn inspect(session: &Session) -> Result<HostState, HostError> {
+pub(crate) async fn inspect(session: &Session) -> Result<HostState, HostError> {
     let redactor = Redactor::default();
     let arguments = ["inspect"];
     run_and_parse(
@@ -277,7 +277,7 @@ pub(crate) async fn control_plane_unit(
 ///
 /// # Errors
 /// [`HostError`]. The result of the activation itself is in the [`Record`].
-pub async fn activate(
+pub(crate) async fn activate(
     session: &Session,
     activation: &Activation<'_>,
     redactor: &Redactor,
@@ -323,7 +323,7 @@ pub async fn activate(
 /// # Errors
 /// [`HostError`]. The result of the activation itself is in the [`Record`], which is absent after a
 /// clean success.
-pub async fn confirm(
+pub(crate) async fn confirm(
     session: &Session,
     attempt: &str,
     timeout: Duration,
@@ -340,7 +340,7 @@ pub async fn confirm(
 ///
 /// # Errors
 /// [`HostError`]. The result of the check itself is in the [`Record`], which is absent after a success.
-pub async fn check_boot(
+pub(crate) async fn check_boot(
     session: &Session,
     activation: &Activation<'_>,
     redactor: &Redactor,
@@ -365,7 +365,7 @@ pub async fn check_boot(
 ///
 /// # Errors
 /// [`HostError`].
-pub async fn end_trial(
+pub(crate) async fn end_trial(
     session: &Session,
     boot: &str,
     has_passed: Option<bool>,
@@ -402,7 +402,7 @@ pub(crate) async fn end_locked_out_trial(session: &Session, boot: &str) -> Resul
 ///
 /// # Errors
 /// [`HostError`].
-pub async fn delete_record(session: &Session, attempt: &str) -> Result<(), HostError> {
+pub(crate) async fn delete_record(session: &Session, attempt: &str) -> Result<(), HostError> {
     let redactor = Redactor::default();
     let arguments = ["forget", attempt];
     let task = "remove the record of the attempt";
@@ -414,7 +414,7 @@ pub async fn delete_record(session: &Session, attempt: &str) -> Result<(), HostE
 ///
 /// # Errors
 /// [`HostError`].
-pub async fn reboot(session: &Session, boot: &str) -> Result<(), HostError> {
+pub(crate) async fn reboot(session: &Session, boot: &str) -> Result<(), HostError> {
     let redactor = Redactor::default();
     let arguments = ["reboot", boot];
     match run(session, "reboot", &arguments, UNLOCK_TIMEOUT, &redactor).await {

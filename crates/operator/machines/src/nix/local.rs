@@ -20,11 +20,11 @@ use super::store::{GarbageCollection, Store};
 use crate::metrics::configurations::{BuildType, ConfigurationMetrics};
 
 /// Publishes the progress message of a long-running step.
-pub type ProgressSender = watch::Sender<Option<StepProgress>>;
+pub(crate) type ProgressSender = watch::Sender<Option<StepProgress>>;
 
 /// The progress of a long step.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StepProgress {
+pub(crate) struct StepProgress {
     /// The text for the status.
     pub text: String,
     /// The finished share, if it is known.
@@ -33,7 +33,7 @@ pub struct StepProgress {
 
 /// Settings for running Nix.
 #[derive(Clone, Debug)]
-pub struct Settings {
+pub(crate) struct Settings {
     /// Home directory of the Nix commands, which contains their caches.
     pub home: PathBuf,
     /// The operator's work directory, which contains cached evaluations and garbage collector roots.
@@ -68,7 +68,7 @@ pub struct Settings {
 
 /// Runs Nix commands with concurrency limits. Cheap to clone; all clones share the limits.
 #[derive(Clone)]
-pub struct Nix {
+pub(crate) struct Nix {
     pub(super) settings: Arc<Settings>,
     pub(super) metrics: ConfigurationMetrics,
     pub(super) copies: Arc<Semaphore>,
@@ -83,7 +83,7 @@ pub struct Nix {
 
 impl Nix {
     /// Creates a runner with the given settings.
-    pub fn new(settings: Settings, metrics: ConfigurationMetrics) -> Self {
+    pub(crate) fn new(settings: Settings, metrics: ConfigurationMetrics) -> Self {
         let permits = |number: usize| Arc::new(Semaphore::new(number.max(1)));
         let store = Arc::new(Store::new(&settings, metrics.clone()));
         let evaluator = Evaluator::new(nico_evaluation::Settings {
@@ -116,7 +116,7 @@ impl Nix {
     ///
     /// # Errors
     /// [`NixError::Build`].
-    pub async fn build(
+    pub(crate) async fn build(
         &self,
         derivation: &StorePath,
         root: &Path,
@@ -167,7 +167,7 @@ impl Nix {
     ///
     /// # Errors
     /// [`NixError::DiskLayout`].
-    pub async fn build_disk_layout(
+    pub(crate) async fn build_disk_layout(
         &self,
         derivation: &StorePath,
         root: &Path,
@@ -183,7 +183,7 @@ impl Nix {
     ///
     /// # Errors
     /// [`NixError::Build`] if the derivation cannot be read.
-    pub async fn output_of(
+    pub(crate) async fn output_of(
         &self,
         derivation: &StorePath,
         redactor: &Redactor,
@@ -200,7 +200,7 @@ impl Nix {
 
     /// Returns the Kubernetes version in a system's closure. Returns `None` if the system has no
     /// Kubernetes, or is not in the local store because it was built on its host.
-    pub async fn kubernetes_version(
+    pub(crate) async fn kubernetes_version(
         &self,
         system: &StorePath,
         redactor: &Redactor,

@@ -7,13 +7,13 @@
 //! - `store`: collects the garbage in the operator's store, and recognizes a full disk
 //! - [`host`]: inspects a host and activates a system on it
 
-pub mod anywhere;
+pub(crate) mod anywhere;
 mod build_log;
 mod copy;
 mod destination;
 mod error;
 mod evaluate;
-pub mod host;
+pub(crate) mod host;
 mod inputs;
 mod kubernetes;
 mod local;
@@ -29,12 +29,13 @@ mod version;
 pub(crate) mod tests;
 
 pub(crate) use copy::Shipment;
-pub use destination::Destination;
-pub use error::NixError;
-pub use evaluate::Evaluated;
+pub(crate) use destination::Destination;
+pub(crate) use error::NixError;
+pub(crate) use evaluate::Evaluated;
 pub(crate) use kubernetes::version_in;
-pub use local::{Nix, ProgressSender, Settings, StepProgress};
+pub(crate) use local::{Nix, ProgressSender, Settings, StepProgress};
 pub use setup::check_tools;
-pub use sources::{Provenance, Tree, set_time};
-pub use store::{GarbageCollection, InUse};
+pub(crate) use sources::{Provenance, Tree, set_time};
+pub use store::GarbageCollection;
+pub(crate) use store::InUse;
 pub use version::{check_version, is_version_warning};

@@ -26,7 +26,7 @@ impl Nix {
     ///
     /// # Errors
     /// [`NixError::Copy`], [`NixError::RemoteBuild`], [`NixError::Session`].
-    pub async fn build_on_host(
+    pub(crate) async fn build_on_host(
         &self,
         derivation: &StorePath,
         destination: &Destination,

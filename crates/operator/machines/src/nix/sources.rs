@@ -20,7 +20,7 @@ use super::error::NixError;
 
 /// The sources of a flake on the operator's disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Tree<'a> {
+pub(crate) struct Tree<'a> {
     /// The root of the tree, all of which the flake can access. Its [modification time](set_time)
     /// is the commit time.
     pub root: &'a Path,
@@ -34,7 +34,7 @@ pub struct Tree<'a> {
 
 /// The origin of a source tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Provenance {
+pub(crate) struct Provenance {
     /// A hash that identifies the tree, including its additional files.
     pub digest: String,
     /// The commit, which is `self.rev` in the flake.
@@ -105,7 +105,7 @@ impl Tree<'_> {
 ///
 /// # Errors
 /// Returns any I/O error.
-pub fn set_time(tree: &Path, time: SystemTime) -> io::Result<()> {
+pub(crate) fn set_time(tree: &Path, time: SystemTime) -> io::Result<()> {
     for entry in fs::read_dir(tree)? {
         let entry = entry?;
         if entry.file_type()?.is_dir() {

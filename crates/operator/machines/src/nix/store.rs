@@ -31,7 +31,7 @@ use super::local::{Nix, Settings, pass_environment};
 use super::setup;
 use crate::metrics::configurations::{BuildType, ConfigurationMetrics};
 use ledger::Ledger;
-pub use space::FullDisk;
+pub(super) use space::FullDisk;
 
 /// Interval between updates of the roots.
 const TICK: Duration = Duration::from_secs(600);
@@ -60,7 +60,7 @@ pub enum GarbageCollection {
 
 /// The systems that a collection must keep.
 #[derive(Debug, Default)]
-pub struct InUse {
+pub(crate) struct InUse {
     /// The deployed and staged systems.
     pub systems: BTreeSet<StorePath>,
     /// Whether attempts are running, whose systems are not in any status yet.
@@ -69,7 +69,7 @@ pub struct InUse {
 
 /// An error that ends a collection.
 #[derive(Debug, thiserror::Error)]
-pub enum CollectError {
+pub(crate) enum CollectError {
     #[error(transparent)]
     Nix(#[from] ProgramError),
     #[error("cannot update the records in the work directory: {0}")]
@@ -111,7 +111,7 @@ impl Environment for Store {
 impl Nix {
     /// Waits until [`maintain_store`](Self::maintain_store) is due, and returns whether it should
     /// collect garbage.
-    pub async fn next_store_maintenance(&self) -> bool {
+    pub(crate) async fn next_store_maintenance(&self) -> bool {
         let store = &self.store;
         let is_full = tokio::time::timeout(TICK, store.disk_is_full.notified());
         if is_full.await.is_ok() {
@@ -132,7 +132,7 @@ impl Nix {
     ///
     /// # Errors
     /// [`CollectError`].
-    pub async fn maintain_store(
+    pub(crate) async fn maintain_store(
         &self,
         collects: bool,
         in_use: impl FnOnce() -> InUse,

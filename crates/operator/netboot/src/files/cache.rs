@@ -32,7 +32,7 @@ pub(super) async fn unpack(
     files: &[(&'static str, &'static str)],
 ) -> Result<PathBuf, Error> {
     let (complete, partial) = (cache.join("complete"), cache.join("partial"));
-    let identity = hex(&Sha256::digest(source.identity()));
+    let identity = hex::encode(Sha256::digest(source.identity()));
     if is_intact(&complete, &identity) {
         return Ok(complete);
     }
@@ -128,9 +128,5 @@ fn hash(file: &mut File) -> io::Result<String> {
         hasher.update(&buffer[..length]);
     }
     file.rewind()?;
-    Ok(hex(&hasher.finalize()))
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    Ok(hex::encode(hasher.finalize()))
 }

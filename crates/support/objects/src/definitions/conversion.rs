@@ -10,7 +10,7 @@ use super::status::is_established;
 
 /// What is wrong with the conversion between the versions of a definition. `old` is what the definition
 /// was before an update.
-pub fn validate(crd: &Value, old: Option<&Value>) -> Vec<Cause> {
+pub(super) fn validate(crd: &Value, old: Option<&Value>) -> Vec<Cause> {
     let mut causes = validate_strategy(&crd["spec"]["conversion"]);
     if old.is_some_and(needs_authority) {
         causes.extend(validate_authority(crd));

@@ -22,7 +22,7 @@ const MOVED: [(&str, &str); 6] = [
 ];
 
 /// A problem of a new definition for its author. None if it only repeats one of `spec.versions`.
-pub fn as_written(mut cause: Cause) -> Option<Cause> {
+pub(crate) fn as_written(mut cause: Cause) -> Option<Cause> {
     if ["spec.version", "status.storedVersions"].contains(&&*cause.field) {
         return None;
     }

@@ -28,7 +28,7 @@ pub enum Approval {
 }
 
 /// What may not change any more: where objects are stored follows from it.
-pub fn kept_names(crd: &Value, old: &Value) -> Vec<Cause> {
+pub(super) fn kept_names(crd: &Value, old: &Value) -> Vec<Cause> {
     let established = is_established(old);
     [
         ("/spec/scope", established),
@@ -47,7 +47,7 @@ pub fn kept_names(crd: &Value, old: &Value) -> Vec<Cause> {
 }
 
 /// The object is named after what it defines. So is what its name is to begin with, if it says that.
-pub fn name_of_object(crd: &Value) -> Vec<Cause> {
+pub(super) fn name_of_object(crd: &Value) -> Vec<Cause> {
     let (spec, metadata) = (&crd["spec"], &crd["metadata"]);
     let wanted = format!(
         "{}.{}",
@@ -90,7 +90,7 @@ pub fn approval(crd: &Value) -> Option<(Approval, String)> {
 }
 
 /// What is wrong with the approval. Nothing new can be wrong with one that stays.
-pub fn validate_approval(crd: &Value, old: Option<&Value>) -> Option<Cause> {
+pub(super) fn validate_approval(crd: &Value, old: Option<&Value>) -> Option<Cause> {
     let (state, why) = approval(crd)?;
     if old.and_then(approval).is_some_and(|(was, _)| was == state) {
         return None;
@@ -107,7 +107,7 @@ pub fn validate_approval(crd: &Value, old: Option<&Value>) -> Option<Cause> {
 }
 
 /// What is wrong with the group.
-pub fn validate_group(crd: &Value) -> Vec<Cause> {
+pub(super) fn validate_group(crd: &Value) -> Vec<Cause> {
     let group = text(&crd["spec"]["group"]);
     if group.is_empty() {
         return vec![Cause::required("spec.group", "")];
@@ -121,7 +121,7 @@ pub fn validate_group(crd: &Value) -> Vec<Cause> {
 }
 
 /// A required value that must be one of a few.
-pub fn one_of(field: &str, value: &Value, known: &[&str]) -> Option<Cause> {
+pub(super) fn one_of(field: &str, value: &Value, known: &[&str]) -> Option<Cause> {
     match text(value) {
         "" => Some(Cause::required(field, "")),
         found if known.contains(&found) => None,
@@ -130,7 +130,7 @@ pub fn one_of(field: &str, value: &Value, known: &[&str]) -> Option<Cause> {
 }
 
 /// One cause for all that is wrong with a name.
-pub fn invalid_name(field: &str, name: &str, problems: &[String]) -> Vec<Cause> {
+pub(super) fn invalid_name(field: &str, name: &str, problems: &[String]) -> Vec<Cause> {
     if problems.is_empty() {
         return Vec::new();
     }
@@ -138,7 +138,7 @@ pub fn invalid_name(field: &str, name: &str, problems: &[String]) -> Vec<Cause> 
 }
 
 /// The names of the kind that a definition must have.
-pub fn missing_names(names: &Value) -> Vec<Cause> {
+pub(super) fn missing_names(names: &Value) -> Vec<Cause> {
     ["plural", "singular", "kind", "listKind"]
         .into_iter()
         .filter(|field| text(&names[field]).is_empty())
@@ -147,7 +147,7 @@ pub fn missing_names(names: &Value) -> Vec<Cause> {
 }
 
 /// What is wrong with the names of the kind that stand at `at`, which may be missing.
-pub fn validate_names(given: &Value, at: &str) -> Vec<Cause> {
+pub(super) fn validate_names(given: &Value, at: &str) -> Vec<Cause> {
     let mut causes = Vec::new();
     for field in ["plural", "singular", "kind", "listKind"] {
         let value = text(&given[field]);

@@ -32,7 +32,7 @@ pub fn before_update(crd: &mut Value) {
 }
 
 /// The name of the storage version, as a list.
-pub fn stored_versions(crd: &Value) -> Vec<Value> {
+pub(super) fn stored_versions(crd: &Value) -> Vec<Value> {
     let storage = items(&crd["spec"]["versions"]).find(|version| version["storage"] == true);
     storage
         .map(|version| version["name"].clone())

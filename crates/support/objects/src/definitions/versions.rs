@@ -25,7 +25,7 @@ const MAX_SELECTABLE: usize = 8;
 const MAX_WARNING: usize = 256;
 
 /// Whether all versions have the same value, or none, under `part`.
-pub fn all_say_the_same(spec: &Value, part: &str) -> bool {
+pub(super) fn all_say_the_same(spec: &Value, part: &str) -> bool {
     let mut said = items(&spec["versions"]).map(|version| {
         let value = &version[part];
         Some(value).filter(|value| !value.is_null() && value.as_array() != Some(&Vec::new()))
@@ -35,7 +35,7 @@ pub fn all_say_the_same(spec: &Value, part: &str) -> bool {
 }
 
 /// What is wrong with the versions, schemas aside.
-pub fn validate(spec: &Value) -> Vec<Cause> {
+pub(super) fn validate(spec: &Value) -> Vec<Cause> {
     let shared = |part| all_say_the_same(spec, part);
     let (columns, subresources, selectable) = (
         shared("additionalPrinterColumns"),

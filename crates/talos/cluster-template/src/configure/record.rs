@@ -97,9 +97,5 @@ pub(super) fn keyed_digest(content: &[u8], key: Option<&str>) -> Option<String> 
 }
 
 fn hexadecimal(digest: &[u8]) -> String {
-    digest
-        .iter()
-        .take(16)
-        .map(|byte| format!("{byte:02x}"))
-        .collect()
+    hex::encode(&digest[..16])
 }

@@ -5,10 +5,10 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-pub struct Talosctl(TempDir);
+pub(crate) struct Talosctl(TempDir);
 
 impl Talosctl {
-    pub fn find() -> Option<Self> {
+    pub(crate) fn find() -> Option<Self> {
         let path = std::env::var_os("PATH").unwrap_or_default();
         if !std::env::split_paths(&path).any(|folder| folder.join("talosctl").is_file()) {
             nico_requirements::skip("there is no talosctl on the PATH");
@@ -17,16 +17,16 @@ impl Talosctl {
         Some(Self(tempfile::tempdir().unwrap()))
     }
 
-    pub fn write(&self, name: &str, text: &str) {
+    pub(crate) fn write(&self, name: &str, text: &str) {
         fs::write(self.0.path().join(name), text).unwrap();
     }
 
-    pub fn read(&self, name: &str) -> String {
+    pub(crate) fn read(&self, name: &str) -> String {
         fs::read_to_string(self.0.path().join(name)).unwrap()
     }
 
     /// Its output, or its complaint. No argument has a blank.
-    pub fn run(&self, arguments: &str) -> Result<String, String> {
+    pub(crate) fn run(&self, arguments: &str) -> Result<String, String> {
         let mut command = Command::new("talosctl");
         command
             .args(arguments.split_whitespace())
@@ -41,7 +41,7 @@ impl Talosctl {
     }
 
     /// A configuration after patches. A last one that changes nothing has it written in Talos' own way.
-    pub fn patch(&self, configuration: &str, patches: &[String]) -> Result<String, String> {
+    pub(crate) fn patch(&self, configuration: &str, patches: &[String]) -> Result<String, String> {
         self.write("base.yaml", configuration);
         let mut arguments = "machineconfig patch base.yaml".to_owned();
         for (index, patch) in patches

@@ -9,7 +9,7 @@ use crate::machine::{Cordon, Fate, Image, Kind};
 use crate::world::{Repository, World};
 
 /// The name of each kind of call.
-pub const KINDS: [&str; 20] = [
+pub(crate) const KINDS: [&str; 20] = [
     "Note",
     "Evict",
     "DeleteNode",
@@ -46,7 +46,7 @@ fn failed(why: &str) -> Outcome {
 
 impl World {
     /// Whether a call gets to the one who answers it.
-    pub fn reaches(&self, node: usize, call: &Call) -> bool {
+    pub(crate) fn reaches(&self, node: usize, call: &Call) -> bool {
         let machine = &self.machines[node];
         match call {
             Call::Note { .. } | Call::Evict(_) | Call::DeleteNode | Call::SyncManifests => {
@@ -57,7 +57,7 @@ impl World {
     }
 
     /// Performs a call that has arrived. That of [`Call::Install`] goes on for a while.
-    pub fn perform(&mut self, node: usize, call: &Call, repository: &Repository) -> Outcome {
+    pub(crate) fn perform(&mut self, node: usize, call: &Call, repository: &Repository) -> Outcome {
         let (now, delay, fate) = (self.now, 1 + self.below(8), self.any_fate());
         let are_members_well = self.members.iter().all(|it| self.is_alive(it));
         let machine = &mut self.machines[node];

@@ -9,7 +9,7 @@ use crate::machine::{Cordon, Fate, Faults};
 use crate::world::World;
 
 /// A command with short limits, so that few steps are spent on waiting.
-pub fn request(goal: Goal, nodes: &[&str]) -> Request {
+pub(crate) fn request(goal: Goal, nodes: &[&str]) -> Request {
     Request {
         goal,
         nodes: nodes.iter().map(ToString::to_string).collect(),
@@ -24,7 +24,7 @@ pub fn request(goal: Goal, nodes: &[&str]) -> Request {
 }
 
 /// The commands that a message names.
-pub fn named_commands(message: &str) -> Vec<Request> {
+pub(crate) fn named_commands(message: &str) -> Vec<Request> {
     let quoted = message
         .split('`')
         .filter_map(|it| it.strip_prefix("nico talos "));
@@ -42,7 +42,7 @@ pub fn named_commands(message: &str) -> Vec<Request> {
 
 impl World {
     /// Mostly a command that has something to do, after a change of the repository if none has.
-    pub fn any_request(&mut self, oldest: Version) -> Request {
+    pub(crate) fn any_request(&mut self, oldest: Version) -> Request {
         if self.one_in(2) {
             self.change_repository(oldest);
         }
@@ -68,7 +68,7 @@ impl World {
     }
 
     /// The same command with other flags.
-    pub fn vary(&mut self, mut request: Request) -> Request {
+    pub(crate) fn vary(&mut self, mut request: Request) -> Request {
         let (accepts_ill, accepts_any, any) = (self.one_in(3), self.one_in(6), self.any_node());
         for (node, machine) in self.machines.iter().enumerate() {
             let is_well = self.has_kubelet(machine)
@@ -89,7 +89,7 @@ impl World {
     }
 
     /// The versions stay within two minors, also going back.
-    pub fn change_repository(&mut self, oldest: Version) {
+    pub(crate) fn change_repository(&mut self, oldest: Version) {
         let (what, value) = (self.below(10), self.below(4) as u32);
         let repository = &mut self.repository;
         match what {
@@ -119,7 +119,7 @@ impl World {
         self.tell(|| format!("{repository:?}"));
     }
 
-    pub fn strike(&mut self) {
+    pub(crate) fn strike(&mut self) {
         let (now, node, kind) = (self.now, self.any_node(), self.below(32));
         let longest = if self.one_in(3) { 500 } else { 60 };
         let until = now + 20 + self.below(longest);
@@ -174,7 +174,7 @@ impl World {
     }
 
     /// Ends all faults. The repository gets the newest versions that are anywhere.
-    pub fn heal(&mut self) {
+    pub(crate) fn heal(&mut self) {
         (
             self.call_faults,
             self.api_fault,

@@ -19,13 +19,13 @@ const LONGEST_RUN: u64 = 20_000;
 /// How often the three commands that follow the repository may be given.
 const ROUNDS: usize = 6;
 
-pub fn any_world(seed: u64) -> World {
+pub(crate) fn any_world(seed: u64) -> World {
     let control_planes = [1, 2, 3, 3, 3, 5][seed as usize % 6];
     let (workers, minor) = (seed as usize / 6 % 3, 11 + (seed / 18 % 3) as u32);
     World::new(seed, control_planes, workers, Version::new(1, minor, 0))
 }
 
-pub fn live(world: &mut World) -> Result<(), Broken> {
+pub(crate) fn live(world: &mut World) -> Result<(), Broken> {
     suffer(world)?;
     world.heal();
     recover(world)
@@ -96,14 +96,14 @@ fn suffer(world: &mut World) -> Result<(), Broken> {
 }
 
 /// Runs a command alone, to its end.
-pub fn run(world: &mut World, request: Request) -> Result<(End, Operator), Broken> {
+pub(crate) fn run(world: &mut World, request: Request) -> Result<(End, Operator), Broken> {
     world.pass(LEASE + 1);
     let operator = Operator::new(world, 0, request);
     finish(world, operator, |_, _| {})
 }
 
 /// Runs a command to its end, and lets something happen in each second.
-pub fn finish(
+pub(crate) fn finish(
     world: &mut World,
     mut operator: Operator,
     mut meanwhile: impl FnMut(&mut World, &mut Operator),
@@ -201,7 +201,7 @@ fn recover(world: &mut World) -> Result<(), Broken> {
 }
 
 /// Whether a node is as the repository says, without a note or a cordon.
-pub fn is_in_order(world: &World, node: usize) -> bool {
+pub(crate) fn is_in_order(world: &World, node: usize) -> bool {
     let (machine, wanted) = (&world.machines[node], &world.repository);
     let mut services = machine.components().iter().map(|it| machine.service(*it));
     machine.is_configured

@@ -10,17 +10,17 @@ use crate::operator::Operator;
 use crate::world::{Member, World};
 
 /// A rule that was broken.
-pub type Broken = &'static str;
+pub(crate) type Broken = &'static str;
 
 /// For so many seconds before a call, a fault cannot be known to its caller.
 const BLIND: u64 = 4;
 
-pub fn ensure(holds: bool, rule: Broken) -> Result<(), Broken> {
+pub(crate) fn ensure(holds: bool, rule: Broken) -> Result<(), Broken> {
     holds.then_some(()).ok_or(rule)
 }
 
 /// Judges a call that is sent, whether or not it arrives.
-pub fn of_intent(
+pub(crate) fn of_intent(
     world: &World,
     operator: &Operator,
     node: usize,
@@ -79,7 +79,7 @@ pub fn of_intent(
 }
 
 /// Judges a call that is about to take effect.
-pub fn of_effect(
+pub(crate) fn of_effect(
     world: &World,
     operator: &Operator,
     node: usize,
@@ -261,7 +261,7 @@ fn of_version(
 }
 
 /// Keeps what later judgements need to know of a call.
-pub fn remember(
+pub(crate) fn remember(
     world: &mut World,
     operator: &Operator,
     node: usize,
@@ -275,7 +275,7 @@ pub fn remember(
 }
 
 /// Notices the nodes that are back.
-pub fn watch(world: &mut World) {
+pub(crate) fn watch(world: &mut World) {
     for node in 0..world.machines.len() {
         let machine = &world.machines[node];
         let is_back =
@@ -287,7 +287,7 @@ pub fn watch(world: &mut World) {
 }
 
 /// Judges the word that a command has reached its goal.
-pub fn of_success(world: &World, operator: &Operator) -> Result<(), Broken> {
+pub(crate) fn of_success(world: &World, operator: &Operator) -> Result<(), Broken> {
     let (plan, wanted) = (&operator.shown, &operator.repository);
     ensure(
         plan.refusals.is_empty(),

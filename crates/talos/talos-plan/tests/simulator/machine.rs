@@ -5,22 +5,22 @@ use nico_talos_plan::Note;
 
 /// An image, by its version and a number for its schematic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Image {
+pub(crate) struct Image {
     pub version: Version,
     pub schematic: u8,
 }
 
 impl Image {
-    pub fn schematic_id(self) -> String {
+    pub(crate) fn schematic_id(self) -> String {
         ["a", "b"][usize::from(self.schematic)].repeat(64)
     }
 
-    pub fn installer(self) -> Installer {
+    pub(crate) fn installer(self) -> Installer {
         let id = self.schematic_id();
         Installer::factory(Installer::FACTORY, "metal", false, &id, self.version)
     }
 
-    pub fn parse(text: &str) -> Self {
+    pub(crate) fn parse(text: &str) -> Self {
         let installer: Installer = text.parse().unwrap();
         Self {
             version: installer.version().unwrap(),
@@ -31,7 +31,7 @@ impl Image {
 
 /// What becomes of a boot from a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
+pub(crate) enum Fate {
     Works,
     Ill,
     FallsBack,
@@ -39,7 +39,7 @@ pub enum Fate {
 
 /// A configuration, with one value for each effect of a change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Config {
+pub(crate) struct Config {
     pub sysctl: u8,
     pub network: u8,
     pub file: u8,
@@ -47,7 +47,7 @@ pub struct Config {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub(crate) enum Kind {
     Install,
     Reboot,
     Upgrade(Image, Fate),
@@ -56,7 +56,7 @@ pub enum Kind {
 
 /// It is invisible until `starts`, stops the services at `stops`, and the machine at `ends`.
 #[derive(Clone, Copy, Debug)]
-pub struct Sequence {
+pub(crate) struct Sequence {
     pub kind: Kind,
     pub starts: u64,
     pub stops: u64,
@@ -64,14 +64,14 @@ pub struct Sequence {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cordon {
+pub(crate) enum Cordon {
     Ours,
     Foreign,
 }
 
 /// A Node of Kubernetes.
 #[derive(Clone, Debug, Default)]
-pub struct Object {
+pub(crate) struct Object {
     pub is_ready: bool,
     pub reported: u64,
     pub boot: u32,
@@ -84,14 +84,14 @@ pub struct Object {
 
 /// A component of Kubernetes, which restarts some seconds after a change.
 #[derive(Clone, Copy, Debug)]
-pub struct Service {
+pub(crate) struct Service {
     pub version: Version,
     pub before: Version,
     pub changed: u64,
 }
 
 impl Service {
-    pub fn running(self, now: u64) -> Option<Version> {
+    pub(crate) fn running(self, now: u64) -> Option<Version> {
         match now - self.changed {
             0..4 => Some(self.before),
             4..18 => None,
@@ -99,7 +99,7 @@ impl Service {
         }
     }
 
-    pub fn restart(&mut self, version: Version, now: u64) {
+    pub(crate) fn restart(&mut self, version: Version, now: u64) {
         *self = Self {
             version,
             before: self.version,
@@ -110,7 +110,7 @@ impl Service {
 
 /// Until when each fault lasts.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Faults {
+pub(crate) struct Faults {
     pub silence: u64,
     pub illness: u64,
     pub budget: u64,
@@ -121,7 +121,7 @@ pub struct Faults {
 }
 
 #[derive(Clone, Debug)]
-pub struct Machine {
+pub(crate) struct Machine {
     pub name: String,
     pub is_control_plane: bool,
     pub hardware: usize,
@@ -158,31 +158,31 @@ pub struct Machine {
 }
 
 impl Machine {
-    pub fn image(&self) -> Image {
+    pub(crate) fn image(&self) -> Image {
         self.slots[self.running].unwrap().0
     }
 
-    pub fn fate(&self) -> Fate {
+    pub(crate) fn fate(&self) -> Fate {
         self.slots[self.running].unwrap().1
     }
 
-    pub fn components(&self) -> &'static [Component] {
+    pub(crate) fn components(&self) -> &'static [Component] {
         match self.is_control_plane {
             true => &Component::ALL,
             false => &[Component::Kubelet],
         }
     }
 
-    pub fn service(&self, component: Component) -> Service {
+    pub(crate) fn service(&self, component: Component) -> Service {
         self.services[component as usize]
     }
 
-    pub fn has_lifecycle_service(&self) -> bool {
+    pub(crate) fn has_lifecycle_service(&self) -> bool {
         self.image().version.minor >= 13
     }
 
     /// Begins a sequence in `delay` seconds. While another one runs, nothing happens.
-    pub fn begin(&mut self, kind: Kind, now: u64, delay: u64) {
+    pub(crate) fn begin(&mut self, kind: Kind, now: u64, delay: u64) {
         let (starts, length) = (now + delay, if kind == Kind::Reboot { 8 } else { 25 });
         self.sequence.get_or_insert(Sequence {
             kind,
@@ -193,13 +193,13 @@ impl Machine {
     }
 
     /// Writes beside the *default* slot, which the installer takes for the running one.
-    pub fn install(&mut self, image: Image, fate: Fate) {
+    pub(crate) fn install(&mut self, image: Image, fate: Fate) {
         self.default = 1 - self.default;
         self.slots[self.default] = Some((image, fate));
     }
 
     /// Goes down, and boots at `until`.
-    pub fn restart(&mut self, until: u64) {
+    pub(crate) fn restart(&mut self, until: u64) {
         (self.sequence, self.installer, self.trial) = (None, None, None);
         (self.boot, self.booted) = (self.boot + 1, until);
         self.active = self.persistent;

@@ -10,10 +10,10 @@ use crate::invariants::{self, Broken};
 use crate::world::{Repository, World};
 
 /// The seconds after which a Lease that is not renewed may be taken.
-pub const LEASE: u64 = 15;
+pub(crate) const LEASE: u64 = 15;
 
 /// A part of each reason to stop.
-pub const STOPS: [&str; 19] = [
+pub(crate) const STOPS: [&str; 19] = [
     "interrupted",
     "is blocked: ",
     "the drain did not finish",
@@ -37,13 +37,13 @@ pub const STOPS: [&str; 19] = [
 
 /// The end of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum End {
+pub(crate) enum End {
     Done,
     /// With all that the person is told.
     Stopped(String),
 }
 
-pub struct Operator {
+pub(crate) struct Operator {
     id: usize,
     pub request: Request,
     /// As it was when the command began.
@@ -68,7 +68,7 @@ pub struct Operator {
 
 impl Operator {
     /// Shows the plan. The Lease is not held yet, so the plan may be stale when the run begins.
-    pub fn new(world: &mut World, id: usize, request: Request) -> Self {
+    pub(crate) fn new(world: &mut World, id: usize, request: Request) -> Self {
         let shown = Plan::of(&world.observe(&world.repository), &request);
         let refusals = Vec::from_iter(shown.refusals.iter().map(ToString::to_string));
         world.tell(|| {
@@ -98,13 +98,13 @@ impl Operator {
         }
     }
 
-    pub fn interrupt(&mut self, now: u64) {
+    pub(crate) fn interrupt(&mut self, now: u64) {
         self.run.interrupt();
         self.interrupted.get_or_insert(now);
     }
 
     /// Whether the Node was Ready at the last observation.
-    pub fn saw_ready(&self, node: usize) -> bool {
+    pub(crate) fn saw_ready(&self, node: usize) -> bool {
         let object = self
             .view
             .as_ref()
@@ -112,12 +112,12 @@ impl Operator {
         object.is_some_and(|it| it.is_ready)
     }
 
-    pub fn is_between_calls(&self) -> bool {
+    pub(crate) fn is_between_calls(&self) -> bool {
         !self.queue.is_empty() && self.installing.is_none()
     }
 
     /// Lives for one second.
-    pub fn tick(&mut self, world: &mut World) -> Result<Option<End>, Broken> {
+    pub(crate) fn tick(&mut self, world: &mut World) -> Result<Option<End>, Broken> {
         let holds = world.lease.is_some_and(|(holder, _)| holder == self.id);
         if holds && world.api_since.is_some_and(|since| since + 3 <= world.now) {
             world.lease = Some((self.id, world.now));

@@ -9,7 +9,7 @@ use nico_talos_plan::cluster::{
 use crate::machine::{Config, Kind, Machine, Object};
 use crate::world::{Repository, World};
 
-pub fn difference(path: &str, effect: Effect) -> Edit {
+pub(crate) fn difference(path: &str, effect: Effect) -> Edit {
     let difference = Difference {
         path: path.to_owned(),
         from: None,
@@ -32,7 +32,7 @@ fn role(machine: &Machine) -> Role {
 }
 
 impl World {
-    pub fn observe(&self, repository: &Repository) -> Cluster {
+    pub(crate) fn observe(&self, repository: &Repository) -> Cluster {
         let has_api = self.api_since.is_some();
         let installer = repository.image.installer();
         let node = |machine: &Machine| Node {

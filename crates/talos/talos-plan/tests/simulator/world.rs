@@ -9,21 +9,21 @@ use rand::{RngExt, SeedableRng};
 use crate::machine::{Config, Fate, Faults, Image, Kind, Machine, Object, Service};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Repository {
+pub(crate) struct Repository {
     pub image: Image,
     pub config: Config,
     pub kubernetes: Version,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct Member {
+pub(crate) struct Member {
     pub id: u64,
     /// The machine whose name it has.
     pub node: usize,
     pub learner_since: Option<u64>,
 }
 
-pub struct World {
+pub(crate) struct World {
     pub now: u64,
     pub random: SmallRng,
     pub repository: Repository,
@@ -54,7 +54,7 @@ pub struct World {
 
 impl World {
     /// A cluster that is well, and as its repository says: `c1`, `c2`, …, `w1`, ….
-    pub fn new(seed: u64, control_planes: usize, workers: usize, talos: Version) -> Self {
+    pub(crate) fn new(seed: u64, control_planes: usize, workers: usize, talos: Version) -> Self {
         let repository = Repository {
             image: Image {
                 version: talos,
@@ -125,40 +125,40 @@ impl World {
         world
     }
 
-    pub fn below(&mut self, limit: u64) -> u64 {
+    pub(crate) fn below(&mut self, limit: u64) -> u64 {
         self.random.random_range(0..limit)
     }
 
     /// True once in so many times; never for 0.
-    pub fn one_in(&mut self, times: u64) -> bool {
+    pub(crate) fn one_in(&mut self, times: u64) -> bool {
         times > 0 && self.below(times) == 0
     }
 
-    pub fn any_node(&mut self) -> usize {
+    pub(crate) fn any_node(&mut self) -> usize {
         self.below(self.machines.len() as u64) as usize
     }
 
-    pub fn index(&self, name: &str) -> usize {
+    pub(crate) fn index(&self, name: &str) -> usize {
         self.machines.iter().position(|it| it.name == name).unwrap()
     }
 
-    pub fn tell(&mut self, line: impl FnOnce() -> String) {
+    pub(crate) fn tell(&mut self, line: impl FnOnce() -> String) {
         if let Some(story) = &mut self.story {
             story.push(format!("{:6} {}", self.now, line()));
         }
     }
 
-    pub fn answers(&self, machine: &Machine) -> bool {
+    pub(crate) fn answers(&self, machine: &Machine) -> bool {
         let is_cut_off = machine.is_configured && self.bad_network == Some(machine.active.network);
         machine.booted <= self.now && machine.faults.silence <= self.now && !is_cut_off
     }
 
-    pub fn has_services(&self, machine: &Machine) -> bool {
+    pub(crate) fn has_services(&self, machine: &Machine) -> bool {
         let is_stopped = machine.sequence.is_some_and(|it| it.stops <= self.now);
         machine.is_configured && self.answers(machine) && !is_stopped
     }
 
-    pub fn has_kubelet(&self, machine: &Machine) -> bool {
+    pub(crate) fn has_kubelet(&self, machine: &Machine) -> bool {
         self.has_services(machine)
             && machine.booted + 15 <= self.now
             && machine
@@ -167,34 +167,34 @@ impl World {
                 .is_some()
     }
 
-    pub fn is_ill(&self, machine: &Machine) -> bool {
+    pub(crate) fn is_ill(&self, machine: &Machine) -> bool {
         machine.fate() == Fate::Ill || self.now < machine.faults.illness
     }
 
-    pub fn is_alive(&self, member: &Member) -> bool {
+    pub(crate) fn is_alive(&self, member: &Member) -> bool {
         let machine = &self.machines[member.node];
         machine.data == Some(member.id)
             && self.has_services(machine)
             && machine.preparing.max(machine.faults.etcd_down) <= self.now
     }
 
-    pub fn member(&self, node: usize) -> Option<&Member> {
+    pub(crate) fn member(&self, node: usize) -> Option<&Member> {
         self.members.iter().find(|member| member.node == node)
     }
 
-    pub fn voters(&self) -> impl Iterator<Item = &Member> {
+    pub(crate) fn voters(&self) -> impl Iterator<Item = &Member> {
         self.members.iter().filter(|it| it.learner_since.is_none())
     }
 
-    pub fn is_majority(&self, counts: impl Fn(&Member) -> bool) -> bool {
+    pub(crate) fn is_majority(&self, counts: impl Fn(&Member) -> bool) -> bool {
         2 * self.voters().filter(|it| counts(it)).count() > self.voters().count()
     }
 
-    pub fn pass(&mut self, seconds: u64) {
+    pub(crate) fn pass(&mut self, seconds: u64) {
         (0..seconds).for_each(|_| self.tick());
     }
 
-    pub fn tick(&mut self) {
+    pub(crate) fn tick(&mut self) {
         self.now += 1;
         (0..self.machines.len()).for_each(|node| self.tick_machine(node));
         self.tick_etcd();
@@ -295,7 +295,7 @@ impl World {
         }
     }
 
-    pub fn add_member(&mut self, node: usize, learner_since: Option<u64>) {
+    pub(crate) fn add_member(&mut self, node: usize, learner_since: Option<u64>) {
         let id = self.now * 16 + node as u64;
         self.members.push(Member {
             id,

@@ -9,27 +9,28 @@ use nico_talos_repository::{Keys, Repository};
 use serde_json::Value;
 use tempfile::TempDir;
 
-pub const SCHEMATIC: &str = "613e1592b2da41ae5e265e8789429f22e121aab91cb4deb6bc3c0b6262961245";
+pub(crate) const SCHEMATIC: &str =
+    "613e1592b2da41ae5e265e8789429f22e121aab91cb4deb6bc3c0b6262961245";
 
 /// The top of a `talconfig.yaml`: five lines, of which the last is `nodes:`.
-pub const HEAD: &str = "clusterName: home\ntalosVersion: v1.12.6\nkubernetesVersion: v1.34.1\n\
+pub(crate) const HEAD: &str = "clusterName: home\ntalosVersion: v1.12.6\nkubernetesVersion: v1.34.1\n\
                         endpoint: https://192.0.2.10:6443\nnodes:\n";
 
 /// Lines 6 to 9 of a `talconfig.yaml`.
-pub const NODE: &str = "  - hostname: one\n    ipAddress: 192.0.2.1\n    controlPlane: true\n    installDisk: /dev/sda\n";
+pub(crate) const NODE: &str = "  - hostname: one\n    ipAddress: 192.0.2.1\n    controlPlane: true\n    installDisk: /dev/sda\n";
 
-pub struct Folder(TempDir);
+pub(crate) struct Folder(TempDir);
 
 impl Folder {
     /// An empty Git repository.
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let folder = Self(tempfile::tempdir().unwrap());
         fs::create_dir(folder.path(".git")).unwrap();
         folder
     }
 
     /// A repository with this `talconfig.yaml`, encrypted secrets and their key.
-    pub fn talhelper(talconfig: &str) -> Self {
+    pub(crate) fn talhelper(talconfig: &str) -> Self {
         let folder = Self::new();
         folder
             .write("age.key", data("classic.key"))
@@ -39,32 +40,32 @@ impl Folder {
     }
 
     /// A repository with one control plane, and this text from line 10 on.
-    pub fn with_node(rest: &str) -> Self {
+    pub(crate) fn with_node(rest: &str) -> Self {
         Self::talhelper(&format!("{HEAD}{NODE}{rest}"))
     }
 
-    pub fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.0.path().canonicalize().unwrap().join(name)
     }
 
-    pub fn write(&self, name: &str, content: impl AsRef<[u8]>) -> &Self {
+    pub(crate) fn write(&self, name: &str, content: impl AsRef<[u8]>) -> &Self {
         let path = self.path(name);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, content).unwrap();
         self
     }
 
-    pub fn text(&self, name: &str) -> String {
+    pub(crate) fn text(&self, name: &str) -> String {
         fs::read_to_string(self.path(name)).unwrap()
     }
 
-    pub fn replace(&self, name: &str, old: &str, new: &str) -> &Self {
+    pub(crate) fn replace(&self, name: &str, old: &str, new: &str) -> &Self {
         let text = self.text(name);
         assert!(text.contains(old), "{name} has no {old}");
         self.write(name, text.replace(old, new))
     }
 
-    pub fn read_from(&self, start: &str) -> Result<Repository, String> {
+    pub(crate) fn read_from(&self, start: &str) -> Result<Repository, String> {
         let environment = [(
             "FROM_OUTSIDE".to_owned(),
             "hunter2-of-environment".to_owned(),
@@ -73,16 +74,16 @@ impl Folder {
             .map_err(|error| error.to_string())
     }
 
-    pub fn read(&self) -> Repository {
+    pub(crate) fn read(&self) -> Repository {
         self.read_from("").unwrap()
     }
 
-    pub fn error(&self) -> String {
+    pub(crate) fn error(&self) -> String {
         self.read_from("").unwrap_err()
     }
 
     /// The configuration of the first node.
-    pub fn configuration(&self, running: &str) -> Configuration {
+    pub(crate) fn configuration(&self, running: &str) -> Configuration {
         let repository = self.read();
         repository
             .configuration(&repository.nodes[0], version(running))
@@ -90,7 +91,7 @@ impl Folder {
     }
 
     /// Runs a program here, and returns its output. The arguments are separated by spaces.
-    pub fn run(&self, line: &str) -> String {
+    pub(crate) fn run(&self, line: &str) -> String {
         let mut words = line.split(' ');
         let mut command = Command::new(words.next().unwrap());
         command.args(words).current_dir(self.path(""));
@@ -108,7 +109,7 @@ impl Folder {
     }
 
     /// Lets talosctl validate a configuration, if it is installed.
-    pub fn validate(&self, configuration: &Configuration) {
+    pub(crate) fn validate(&self, configuration: &Configuration) {
         if installed("talosctl") {
             self.write("validated", configuration.to_yaml());
             self.run("talosctl validate --mode metal --config validated");
@@ -116,12 +117,12 @@ impl Folder {
     }
 }
 
-pub fn search_path() -> String {
+pub(crate) fn search_path() -> String {
     std::env::var("PATH").unwrap_or_default()
 }
 
 /// False, with a notice, if a program is missing.
-pub fn installed(program: &str) -> bool {
+pub(crate) fn installed(program: &str) -> bool {
     let is_there =
         std::env::split_paths(&search_path()).any(|folder| folder.join(program).is_file());
     if !is_there {
@@ -130,7 +131,7 @@ pub fn installed(program: &str) -> bool {
     is_there
 }
 
-pub fn data(name: &str) -> String {
+pub(crate) fn data(name: &str) -> String {
     fs::read_to_string(
         Path::new(env!("CARGO_MANIFEST_DIR"))
             .join("tests/data")
@@ -140,24 +141,24 @@ pub fn data(name: &str) -> String {
 }
 
 /// The public key of a key in the test data.
-pub fn recipient(key: &str) -> String {
+pub(crate) fn recipient(key: &str) -> String {
     let identity = nico_talos_repository::sops::Identity::parse(&data(key));
     identity.unwrap().recipient().to_owned()
 }
 
 /// The plain text of the secrets in the test data.
-pub fn plain_secrets() -> String {
+pub(crate) fn plain_secrets() -> String {
     let keys = Keys::from_text(&data("classic.key"));
     let documents = nico_talos_repository::sops::decrypt(&data("talsecret.sops.yaml"), "", &keys);
     documents.unwrap().unwrap()[0].to_string()
 }
 
-pub fn version(text: &str) -> Version {
+pub(crate) fn version(text: &str) -> Version {
     text.parse().unwrap()
 }
 
 /// The document `v1alpha1`, `Kind` or `Kind/name` without these three fields; null if there is none.
-pub fn document(configuration: &Configuration, name: &str) -> Value {
+pub(crate) fn document(configuration: &Configuration, name: &str) -> Value {
     let index = configuration
         .document_names()
         .iter()
@@ -171,7 +172,11 @@ pub fn document(configuration: &Configuration, name: &str) -> Value {
 }
 
 /// The differences between two configurations: `path origin`, and `secret` if it is.
-pub fn differences(running: &Configuration, wanted: &Configuration, talos: &str) -> Vec<String> {
+pub(crate) fn differences(
+    running: &Configuration,
+    wanted: &Configuration,
+    talos: &str,
+) -> Vec<String> {
     let all = compare(running, wanted, version(talos));
     assert!(!format!("{all:?}").contains("hunter2"), "{all:?}");
     let lines = all.iter().map(|one| {
@@ -186,7 +191,7 @@ pub fn differences(running: &Configuration, wanted: &Configuration, talos: &str)
 }
 
 #[track_caller]
-pub fn assert_has(text: &str, parts: &[&str]) {
+pub(crate) fn assert_has(text: &str, parts: &[&str]) {
     for part in parts {
         assert!(text.contains(part), "{part:?} is not in: {text}");
     }

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::eventually;
 
 /// A server that simulates workloads, and some Nodes that are Ready.
-pub struct Cluster {
+pub(crate) struct Cluster {
     pub server: Server,
     pub nodes: Api<Node>,
     pub pods: Api<Pod>,
@@ -19,7 +19,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    pub async fn new(nodes: &[&str]) -> Self {
+    pub(crate) async fn new(nodes: &[&str]) -> Self {
         let server = Server::builder().simulate_workloads(true);
         let server = server.start().await.expect("the server starts");
         let client = super::client(&server).await;
@@ -35,7 +35,7 @@ impl Cluster {
         cluster
     }
 
-    pub async fn add_node(&self, name: &str) {
+    pub(crate) async fn add_node(&self, name: &str) {
         let node = object(json!({
             "metadata": {"name": name, "labels": {"kubernetes.io/hostname": name}},
             "status": {
@@ -49,7 +49,7 @@ impl Cluster {
             .expect("the Node is new");
     }
 
-    pub async fn set_ready(&self, node: &str, status: &str) {
+    pub(crate) async fn set_ready(&self, node: &str, status: &str) {
         let ready = json!({"status": {"conditions": [{"type": "Ready", "status": status}]}});
         let patch = Patch::Strategic(ready);
         let patched = self
@@ -59,7 +59,7 @@ impl Cluster {
         patched.expect("the Node is there");
     }
 
-    pub fn all<T>(&self) -> Api<T>
+    pub(crate) fn all<T>(&self) -> Api<T>
     where
         T: kube::Resource<Scope = k8s_openapi::NamespaceResourceScope>,
         T::DynamicType: Default,
@@ -68,7 +68,7 @@ impl Cluster {
     }
 
     /// The Pods, and for each its Node and whether it is Ready; those that end are left out.
-    pub async fn living(&self) -> BTreeMap<String, (String, bool)> {
+    pub(crate) async fn living(&self) -> BTreeMap<String, (String, bool)> {
         let pods = self
             .pods
             .list(&ListParams::default())
@@ -83,7 +83,7 @@ impl Cluster {
     }
 
     /// Waits until so many Pods are Ready and there are no others.
-    pub async fn ready(&self, count: usize) -> BTreeMap<String, (String, bool)> {
+    pub(crate) async fn ready(&self, count: usize) -> BTreeMap<String, (String, bool)> {
         eventually(&format!("{count} pods are ready and alone"), async || {
             let living = self.living().await;
             let all = self
@@ -100,11 +100,11 @@ impl Cluster {
     }
 }
 
-pub fn object<T: serde::de::DeserializeOwned>(value: Value) -> T {
+pub(crate) fn object<T: serde::de::DeserializeOwned>(value: Value) -> T {
     serde_json::from_value(value).expect("the object is complete")
 }
 
-pub fn state(pod: &Pod) -> (String, bool) {
+pub(crate) fn state(pod: &Pod) -> (String, bool) {
     let node = pod.spec.as_ref().and_then(|spec| spec.node_name.clone());
     let conditions = pod
         .status
@@ -115,7 +115,7 @@ pub fn state(pod: &Pod) -> (String, bool) {
     (node.unwrap_or_default(), ready)
 }
 
-pub fn spec(replicas: i64, image: &str) -> Value {
+pub(crate) fn spec(replicas: i64, image: &str) -> Value {
     json!({
         "replicas": replicas,
         "selector": {"matchLabels": {"app": "web"}},
@@ -126,24 +126,24 @@ pub fn spec(replicas: i64, image: &str) -> Value {
     })
 }
 
-pub fn workload<T: serde::de::DeserializeOwned>(spec: &Value) -> T {
+pub(crate) fn workload<T: serde::de::DeserializeOwned>(spec: &Value) -> T {
     object(json!({"metadata": {"name": "web"}, "spec": spec}))
 }
 
 /// The spec without replicas.
-pub fn daemon(image: &str) -> Value {
+pub(crate) fn daemon(image: &str) -> Value {
     let mut spec = spec(0, image);
     spec.as_object_mut().expect("an object").remove("replicas");
     spec
 }
 
-pub fn image(image: &str) -> Patch<Value> {
+pub(crate) fn image(image: &str) -> Patch<Value> {
     let containers = json!([{"name": "main", "image": image}]);
     Patch::Strategic(json!({"spec": {"template": {"spec": {"containers": containers}}}}))
 }
 
-pub fn replicas(count: i64) -> Patch<Value> {
+pub(crate) fn replicas(count: i64) -> Patch<Value> {
     Patch::Merge(json!({"spec": {"replicas": count}}))
 }
 
-pub const PATCH: fn() -> PatchParams = PatchParams::default;
+pub(crate) const PATCH: fn() -> PatchParams = PatchParams::default;

@@ -18,7 +18,7 @@ use tokio::time::timeout;
 #[kube(group = "nio.homystack.com", version = "v1alpha1", kind = "Machine")]
 #[kube(namespaced, status = "Value", schema = "disabled")]
 #[serde(rename_all = "camelCase")]
-pub struct MachineSpec {
+pub(crate) struct MachineSpec {
     pub hostname: String,
     pub ssh_key_secret_ref: Value,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -26,7 +26,7 @@ pub struct MachineSpec {
 }
 
 /// Creates all definitions, and waits until they are established.
-pub async fn install(client: &Client) {
+pub(crate) async fn install(client: &Client) {
     let definitions: Api<CustomResourceDefinition> = Api::all(client.clone());
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../crds");
     for file in fs::read_dir(directory).expect("the directory is readable") {

@@ -11,10 +11,10 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 /// How long etcd may take for anything.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 
 /// An etcd.
-pub struct Cluster {
+pub(crate) struct Cluster {
     members: Vec<Member>,
     credentials: Option<Credentials>,
     _folder: TempDir,
@@ -22,7 +22,7 @@ pub struct Cluster {
 
 /// What a client of a guarded etcd needs.
 #[derive(Clone)]
-pub struct Credentials {
+pub(crate) struct Credentials {
     /// The authority.
     pub authority: String,
     /// The client's certificate and key.
@@ -37,12 +37,12 @@ struct Member {
 
 impl Cluster {
     /// Starts so many members; none, said aloud, where etcd is not installed.
-    pub fn start(count: usize) -> Option<Self> {
+    pub(crate) fn start(count: usize) -> Option<Self> {
         Self::start_with(count, false)
     }
 
     /// Starts a member that serves https and wants to see a certificate of its authority.
-    pub fn start_guarded() -> Option<Self> {
+    pub(crate) fn start_guarded() -> Option<Self> {
         Self::start_with(1, true)
     }
 
@@ -113,7 +113,7 @@ impl Cluster {
     }
 
     /// Kills a member as a power cut does.
-    pub fn kill(&mut self, index: usize) {
+    pub(crate) fn kill(&mut self, index: usize) {
         if let Some(mut process) = self.members[index].process.take() {
             process.kill().expect("the member runs");
             process.wait().expect("the member ends");
@@ -121,7 +121,7 @@ impl Cluster {
     }
 
     /// Starts a member, again.
-    pub fn revive(&mut self, index: usize) {
+    pub(crate) fn revive(&mut self, index: usize) {
         let member = &mut self.members[index];
         let process = Command::new("etcd")
             .args(&member.arguments)
@@ -132,7 +132,7 @@ impl Cluster {
     }
 
     /// A new storage in it, once it works.
-    pub async fn storage(&self, prefix: &str) -> Etcd {
+    pub(crate) async fn storage(&self, prefix: &str) -> Etcd {
         let deadline = Instant::now() + PATIENCE;
         loop {
             let credentials = self.credentials.clone();
@@ -147,7 +147,7 @@ impl Cluster {
     }
 
     /// A new storage, for a client that trusts an authority and shows a certificate.
-    pub async fn storage_as(
+    pub(crate) async fn storage_as(
         &self,
         prefix: &str,
         authority: Option<String>,
@@ -164,12 +164,12 @@ impl Cluster {
     }
 
     /// What a client of a guarded etcd needs.
-    pub fn credentials(&self) -> Credentials {
+    pub(crate) fn credentials(&self) -> Credentials {
         self.credentials.clone().expect("a guarded etcd")
     }
 
     /// Lets it forget everything before a revision.
-    pub async fn compact(&self, revision: u64) {
+    pub(crate) async fn compact(&self, revision: u64) {
         let url = &self.members[0].url;
         let address = url.strip_prefix("http://").expect("it is not guarded");
         let body = format!("{{\"revision\": \"{revision}\"}}");

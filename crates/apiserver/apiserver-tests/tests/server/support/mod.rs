@@ -1,9 +1,9 @@
 //! A server and a `kube` client for it.
 
-pub mod cluster;
-pub mod definitions;
-pub mod etcd;
-pub mod sender;
+pub(crate) mod cluster;
+pub(crate) mod definitions;
+pub(crate) mod etcd;
+pub(crate) mod sender;
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use kube::{Client, Config};
 use nico_apiserver::Server;
 
 /// A new server, and a client with its administrator's certificate.
-pub async fn server() -> (Server, Client) {
+pub(crate) async fn server() -> (Server, Client) {
     let server = Server::builder().start().await.expect("the server starts");
     let client = client(&server).await;
     (server, client)
@@ -20,7 +20,7 @@ pub async fn server() -> (Server, Client) {
 
 /// What a client with the administrator's certificate needs to know. The first answer of the
 /// server counts, also if it asks to try again.
-pub async fn config(server: &Server) -> Config {
+pub(crate) async fn config(server: &Server) -> Config {
     let kubeconfig = Kubeconfig::from_yaml(server.kubeconfig()).expect("the kubeconfig is valid");
     let options = KubeConfigOptions::default();
     let mut config = Config::from_custom_kubeconfig(kubeconfig, &options)
@@ -31,12 +31,12 @@ pub async fn config(server: &Server) -> Config {
 }
 
 /// A client that does not try again by itself.
-pub async fn client(server: &Server) -> Client {
+pub(crate) async fn client(server: &Server) -> Client {
     Client::try_from(config(server).await).expect("the configuration is valid")
 }
 
 /// A client as `kube` makes it by default: it tries again when the server asks for that.
-pub async fn persistent_client(server: &Server) -> Client {
+pub(crate) async fn persistent_client(server: &Server) -> Client {
     let mut config = config(server).await;
     config.default_retry = true;
     Client::try_from(config).expect("the configuration is valid")
@@ -49,7 +49,7 @@ const SOON: Duration = Duration::from_secs(30);
 ///
 /// # Panics
 /// If it does not become true in time.
-pub async fn eventually<F>(what: &str, mut is_true: F)
+pub(crate) async fn eventually<F>(what: &str, mut is_true: F)
 where
     F: AsyncFnMut() -> bool,
 {

@@ -12,13 +12,13 @@ use serde_json::Value;
 const JSON: &str = "application/json";
 
 /// A server, and its administrator.
-pub struct Sender {
+pub(crate) struct Sender {
     _server: Server,
     pub client: Client,
 }
 
 /// What came back: the code, the document and the first warning.
-pub struct Answer {
+pub(crate) struct Answer {
     pub code: u16,
     pub value: Value,
     pub warning: Option<String>,
@@ -26,7 +26,7 @@ pub struct Answer {
 
 impl Answer {
     /// The fields and reasons of what is wrong.
-    pub fn causes(&self) -> Vec<String> {
+    pub(crate) fn causes(&self) -> Vec<String> {
         let causes = self.value["details"]["causes"].as_array();
         let words = |cause: &Value| format!("{} {}", cause["field"], cause["reason"]);
         let causes = causes.into_iter().flatten();
@@ -34,13 +34,13 @@ impl Answer {
     }
 
     /// The text for people.
-    pub fn message(&self) -> &str {
+    pub(crate) fn message(&self) -> &str {
         self.value["message"].as_str().unwrap_or_default()
     }
 }
 
 impl Sender {
-    pub async fn new() -> Self {
+    pub(crate) async fn new() -> Self {
         let (server, client) = super::server().await;
         Self {
             _server: server,
@@ -49,12 +49,12 @@ impl Sender {
     }
 
     /// Sends a body, or none if it is null. The verb may name a patch type: `PATCH:merge`.
-    pub async fn send(&self, verb: &str, path: &str, body: impl Borrow<Value>) -> Answer {
+    pub(crate) async fn send(&self, verb: &str, path: &str, body: impl Borrow<Value>) -> Answer {
         self.send_as(verb, path, body, JSON).await
     }
 
     /// Sends a body and says what should come back.
-    pub async fn send_as(
+    pub(crate) async fn send_as(
         &self,
         verb: &str,
         path: &str,
@@ -92,12 +92,12 @@ impl Sender {
         }
     }
 
-    pub async fn get(&self, path: &str) -> Answer {
+    pub(crate) async fn get(&self, path: &str) -> Answer {
         self.send("GET", path, Value::Null).await
     }
 
     /// The events of a watch, as they come.
-    pub async fn watch(&self, path: &str, accept: &str) -> BoxStream<'static, Value> {
+    pub(crate) async fn watch(&self, path: &str, accept: &str) -> BoxStream<'static, Value> {
         let request = Request::get(path)
             .header(header::ACCEPT, accept)
             .body(Vec::new())

@@ -32,7 +32,7 @@ struct Metadata {
 /// A reference to an owner.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq)]
 #[serde(default, rename_all = "camelCase")]
-pub struct Owner {
+pub(super) struct Owner {
     /// Group and version of the owner's kind.
     pub api_version: String,
     /// The owner's kind.
@@ -48,7 +48,7 @@ pub struct Owner {
 
 /// What is remembered of an object.
 #[derive(Clone, Debug)]
-pub struct Node {
+pub(super) struct Node {
     /// Where it is stored.
     pub key: String,
     /// When it was last written.
@@ -107,7 +107,7 @@ enum Bond {
 
 /// What to do about an object.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Step {
+pub(super) enum Step {
     /// Nobody owns it any more.
     Delete(Propagation),
     /// Some owners are gone, others are not: the references to these are removed.
@@ -124,7 +124,7 @@ pub enum Step {
 
 /// Objects and their owners, by uid.
 #[derive(Debug, Default)]
-pub struct Graph {
+pub(super) struct Graph {
     nodes: HashMap<String, Node>,
     dependents: BTreeMap<String, BTreeSet<String>>,
     /// The namespaces of owners that were there and are gone, as long as something refers to them:
@@ -136,12 +136,12 @@ pub struct Graph {
 
 impl Graph {
     /// The object with this uid.
-    pub fn get(&self, uid: &str) -> Option<&Node> {
+    pub(super) fn get(&self, uid: &str) -> Option<&Node> {
         self.nodes.get(uid)
     }
 
     /// Notes all there is, after changes were missed, and returns the uids of objects to look at.
-    pub fn restart(&mut self, events: &[Event]) -> Vec<String> {
+    pub(super) fn restart(&mut self, events: &[Event]) -> Vec<String> {
         let before = std::mem::take(self);
         let touched = events.iter().flat_map(|event| self.note(event)).collect();
         let nodes = before.nodes.into_iter();
@@ -155,7 +155,7 @@ impl Graph {
     }
 
     /// Notes an event and returns the uids of objects to look at.
-    pub fn note(&mut self, event: &Event) -> Vec<String> {
+    pub(super) fn note(&mut self, event: &Event) -> Vec<String> {
         let mut touched = Vec::new();
         let after: Option<Object> = event.after();
         let is_known = |after: &Object| self.nodes.contains_key(&after.metadata.uid);
@@ -189,7 +189,7 @@ impl Graph {
 
     /// References to owners in another namespace that were not there before, with the uids of the
     /// dependents; each is told once.
-    pub fn take_misplaced(&mut self) -> Vec<(String, Owner)> {
+    pub(super) fn take_misplaced(&mut self) -> Vec<(String, Owner)> {
         std::mem::take(&mut self.misplaced)
     }
 
@@ -269,7 +269,7 @@ impl Graph {
     }
 
     /// What should be done about an object now.
-    pub fn decide(&self, uid: &str, registry: &Registry) -> Option<Step> {
+    pub(super) fn decide(&self, uid: &str, registry: &Registry) -> Option<Step> {
         let node = self.nodes.get(uid)?;
         if node.deleting && node.propagation == Some(Propagation::Orphan) {
             return Some(Step::Orphan(self.dependents_of(uid)));

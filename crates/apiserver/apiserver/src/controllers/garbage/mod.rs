@@ -18,7 +18,7 @@ use super::recorder::{self, Notice};
 use graph::{Graph, Node, Owner, Step};
 
 /// Runs until the server ends.
-pub async fn run(api: Arc<Api>) {
+pub(super) async fn run(api: Arc<Api>) {
     let mut follower = Follower::new(api.clone());
     let mut graph = Graph::default();
     let mut touched: BTreeSet<String> = BTreeSet::new();

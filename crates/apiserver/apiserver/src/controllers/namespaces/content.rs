@@ -8,7 +8,7 @@ use crate::objects;
 
 /// What was found in a namespace after its deletion went over it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Content {
+pub(super) struct Content {
     /// How many objects are left, by `resource.group`.
     remaining: BTreeMap<String, usize>,
     /// How many of these are held, by what holds them.
@@ -19,7 +19,7 @@ pub struct Content {
 
 impl Content {
     /// Counts an object of `resource` that is left.
-    pub fn note(&mut self, group: &str, resource: &str, object: &Value) {
+    pub(super) fn note(&mut self, group: &str, resource: &str, object: &Value) {
         let count = self.remaining.entry(format!("{resource}.{group}"));
         *count.or_default() += 1;
         let finalizers = object["metadata"]["finalizers"].as_array();
@@ -29,28 +29,28 @@ impl Content {
     }
 
     /// Notes why the objects of a kind could not be deleted.
-    pub fn fail(&mut self, why: String) {
+    pub(super) fn fail(&mut self, why: String) {
         self.failures.push(why);
     }
 
     /// Whether objects were found that stay for now.
-    pub fn has_remains(&self) -> bool {
+    pub(super) fn has_remains(&self) -> bool {
         !self.remaining.is_empty()
     }
 
     /// Whether nothing is left, as far as everything could be looked at.
-    pub fn is_gone(&self) -> bool {
+    pub(super) fn is_gone(&self) -> bool {
         !self.has_remains() && !self.has_failed()
     }
 
     /// Whether some of it could not be deleted. Nobody says when it can be, so it has to be tried
     /// again.
-    pub fn has_failed(&self) -> bool {
+    pub(super) fn has_failed(&self) -> bool {
         !self.failures.is_empty()
     }
 
     /// Sets the conditions in the status of the namespace. `now` is an RFC 3339 time.
-    pub fn report(&self, status: &mut Value, now: &str) {
+    pub(super) fn report(&self, status: &mut Value, now: &str) {
         for condition in self.conditions() {
             objects::set_condition(status, condition, now);
         }

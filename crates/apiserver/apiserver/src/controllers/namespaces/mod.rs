@@ -22,7 +22,7 @@ use content::Content;
 const PREFIX: &str = "/namespaces/";
 
 /// Runs until the server ends.
-pub async fn run(api: Arc<Api>) {
+pub(super) async fn run(api: Arc<Api>) {
     let mut follower = Follower::new(api.clone());
     let mut terminating: BTreeSet<String> = BTreeSet::new();
     let mut touched: BTreeSet<String> = BTreeSet::new();

@@ -82,7 +82,7 @@ struct Condition {
 }
 
 /// Runs until the server ends. A Node becomes Unknown after `grace` without a heartbeat.
-pub async fn run(api: Arc<Api>, grace: Duration) {
+pub(super) async fn run(api: Arc<Api>, grace: Duration) {
     let mut follower = Follower::of(api.clone(), &[NODES, LEASES]);
     let mut hearts = Hearts::new(grace);
     let mut touched: BTreeSet<String> = BTreeSet::new();

@@ -29,7 +29,7 @@ const TAINTS: &[(&str, &str, &str)] = &[
 ];
 
 /// The Node when its kubelet has stopped posting. `now` is an RFC 3339 time.
-pub fn unknown(node: &Value, now: &str) -> Value {
+pub(super) fn unknown(node: &Value, now: &str) -> Value {
     let mut changed = node.clone();
     if !changed["status"]["conditions"].is_array() {
         changed["status"]["conditions"] = json!([]);
@@ -61,7 +61,7 @@ pub fn unknown(node: &Value, now: &str) -> Value {
 
 /// The Node with the taints that its conditions and `unschedulable` ask for, and without those
 /// that they asked for before. Other taints stay. `now` is an RFC 3339 time.
-pub fn tainted(node: &Value, now: &str) -> Value {
+pub(super) fn tainted(node: &Value, now: &str) -> Value {
     let wanted = wanted(node);
     let is = |taint: &Value, (key, effect): (&str, &str)| {
         taint["key"] == key && taint["effect"] == effect

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 /// What a value is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Type {
+pub(super) enum Type {
     /// Text.
     Text,
     /// Bytes; base64 in JSON.
@@ -40,7 +40,7 @@ pub enum Type {
 
 impl Type {
     /// Whether Go writes it also where it is not set.
-    pub fn is_simple(self) -> bool {
+    pub(super) fn is_simple(self) -> bool {
         matches!(
             self,
             Self::Text | Self::Bytes | Self::Bool | Self::Int | Self::Double
@@ -50,7 +50,7 @@ impl Type {
 
 /// How often a value comes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shape {
+pub(super) enum Shape {
     /// Once.
     One,
     /// As often as wanted.
@@ -63,7 +63,7 @@ pub enum Shape {
 
 /// A field of a message.
 #[derive(Clone, Copy, Debug)]
-pub struct Field {
+pub(super) struct Field {
     /// Its name in JSON.
     pub name: &'static str,
     /// What it holds.
@@ -76,13 +76,13 @@ pub struct Field {
 }
 
 /// The fields of a message by number.
-pub type Message = HashMap<u64, Field>;
+pub(super) type Message = HashMap<u64, Field>;
 
 static MESSAGES: LazyLock<HashMap<&'static str, Message>> =
     LazyLock::new(|| parse(include_str!("messages.txt")));
 
 /// The message of that name, such as `ObjectMeta` or `apps/v1/Deployment`.
-pub fn find(name: &str) -> Option<&'static Message> {
+pub(super) fn find(name: &str) -> Option<&'static Message> {
     MESSAGES.get(name)
 }
 

@@ -23,7 +23,7 @@ const DEPTH: usize = 60;
 ///
 /// # Errors
 /// A text that says what cannot be read.
-pub fn parse(bytes: &[u8]) -> Result<Value, String> {
+pub(super) fn parse(bytes: &[u8]) -> Result<Value, String> {
     let bytes = bytes
         .strip_prefix(MAGIC)
         .ok_or("the body does not begin as protocol buffers of Kubernetes do")?;

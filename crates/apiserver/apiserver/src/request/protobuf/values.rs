@@ -16,12 +16,12 @@ const ZERO: i64 = -62_135_596_800;
 const SCHEMA: &str = "apiextensions.k8s.io/v1/JSONSchemaProps";
 
 /// Bytes.
-pub fn base64(bytes: &[u8]) -> Value {
+pub(super) fn base64(bytes: &[u8]) -> Value {
     BASE64_STANDARD.encode(bytes).into()
 }
 
 /// A time with so many digits of fraction; null for Go's zero time.
-pub fn time(bytes: &[u8], digits: u8) -> Result<Value, String> {
+pub(super) fn time(bytes: &[u8], digits: u8) -> Result<Value, String> {
     let (mut seconds, mut nanoseconds) = (0, 0);
     for field in fields(bytes) {
         match field? {
@@ -41,7 +41,7 @@ pub fn time(bytes: &[u8], digits: u8) -> Result<Value, String> {
 }
 
 /// An amount.
-pub fn quantity(bytes: &[u8]) -> Result<Value, String> {
+pub(super) fn quantity(bytes: &[u8]) -> Result<Value, String> {
     let mut amount = "0".to_owned();
     for field in fields(bytes) {
         if let (1, Wire::Bytes(bytes)) = field? {
@@ -52,7 +52,7 @@ pub fn quantity(bytes: &[u8]) -> Result<Value, String> {
 }
 
 /// A number or a text.
-pub fn int_or_string(bytes: &[u8]) -> Result<Value, String> {
+pub(super) fn int_or_string(bytes: &[u8]) -> Result<Value, String> {
     let (mut is_text, mut number, mut found) = (false, 0, String::new());
     for field in fields(bytes) {
         match field? {
@@ -66,7 +66,7 @@ pub fn int_or_string(bytes: &[u8]) -> Result<Value, String> {
 }
 
 /// A document; null if there is none.
-pub fn json(bytes: &[u8]) -> Result<Value, String> {
+pub(super) fn json(bytes: &[u8]) -> Result<Value, String> {
     for field in fields(bytes) {
         if let (1, Wire::Bytes(bytes)) = field? {
             return serde_json::from_slice(bytes).map_err(|error| error.to_string());
@@ -76,12 +76,12 @@ pub fn json(bytes: &[u8]) -> Result<Value, String> {
 }
 
 /// A list of texts.
-pub fn items(bytes: &[u8]) -> Result<Value, String> {
+pub(super) fn items(bytes: &[u8]) -> Result<Value, String> {
     texts(bytes, 1)
 }
 
 /// A schema, or whether anything is allowed.
-pub fn schema_or_bool(bytes: &[u8], depth: usize) -> Result<Value, String> {
+pub(super) fn schema_or_bool(bytes: &[u8], depth: usize) -> Result<Value, String> {
     let mut found = Value::Bool(false);
     for field in fields(bytes) {
         match field? {
@@ -94,7 +94,7 @@ pub fn schema_or_bool(bytes: &[u8], depth: usize) -> Result<Value, String> {
 }
 
 /// One schema, or several.
-pub fn schema_or_list(bytes: &[u8], depth: usize) -> Result<Value, String> {
+pub(super) fn schema_or_list(bytes: &[u8], depth: usize) -> Result<Value, String> {
     let mut list = Vec::new();
     for field in fields(bytes) {
         match field? {
@@ -107,7 +107,7 @@ pub fn schema_or_list(bytes: &[u8], depth: usize) -> Result<Value, String> {
 }
 
 /// A schema, or names of fields.
-pub fn schema_or_texts(bytes: &[u8], depth: usize) -> Result<Value, String> {
+pub(super) fn schema_or_texts(bytes: &[u8], depth: usize) -> Result<Value, String> {
     for field in fields(bytes) {
         if let (1, Wire::Bytes(bytes)) = field? {
             return schema(bytes, depth);

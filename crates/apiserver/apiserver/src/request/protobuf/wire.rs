@@ -2,7 +2,7 @@
 
 /// A field's value as it is written.
 #[derive(Clone, Copy, Debug)]
-pub enum Wire<'a> {
+pub(super) enum Wire<'a> {
     /// A number, or whether something is so.
     Varint(u64),
     /// Eight bytes, which are a number with a fraction.
@@ -14,7 +14,7 @@ pub enum Wire<'a> {
 }
 
 /// The fields of a message, with their numbers.
-pub fn fields(bytes: &[u8]) -> impl Iterator<Item = Result<(u64, Wire<'_>), String>> {
+pub(super) fn fields(bytes: &[u8]) -> impl Iterator<Item = Result<(u64, Wire<'_>), String>> {
     let mut rest = bytes;
     std::iter::from_fn(move || {
         if rest.is_empty() {
@@ -29,7 +29,7 @@ pub fn fields(bytes: &[u8]) -> impl Iterator<Item = Result<(u64, Wire<'_>), Stri
 }
 
 /// The numbers of a list that is written as one value.
-pub fn packed(bytes: &[u8]) -> impl Iterator<Item = Result<u64, String>> {
+pub(super) fn packed(bytes: &[u8]) -> impl Iterator<Item = Result<u64, String>> {
     let mut rest = bytes;
     std::iter::from_fn(move || {
         if rest.is_empty() {

@@ -11,7 +11,7 @@ use super::{NONE, UNKNOWN, items, or, text};
 const SHOWN: usize = 2;
 
 /// A cell of a scale.
-pub fn scale(heading: &str, object: &Value) -> Value {
+pub(super) fn scale(heading: &str, object: &Value) -> Value {
     let replicas = match heading {
         "Desired" => &object["spec"]["replicas"],
         _ => &object["status"]["replicas"],
@@ -20,7 +20,7 @@ pub fn scale(heading: &str, object: &Value) -> Value {
 }
 
 /// A cell of an autoscaler, in either version.
-pub fn cell(kind: &Kind, heading: &str, object: &Value) -> Value {
+pub(super) fn cell(kind: &Kind, heading: &str, object: &Value) -> Value {
     let object = objects::to_storage(kind, object);
     let (spec, status) = (&object["spec"], &object["status"]);
     match heading {

@@ -10,7 +10,7 @@ use super::{NONE, items, joined, length, or, text};
 const UNSET: &str = "<unset>";
 
 /// A cell of any other kind.
-pub fn cell(kind: &str, heading: &str, object: &Value) -> Value {
+pub(super) fn cell(kind: &str, heading: &str, object: &Value) -> Value {
     let (spec, status) = (&object["spec"], &object["status"]);
     match (kind, heading) {
         (_, "Data") => (length(&object["data"]) + length(&object["binaryData"])).into(),

@@ -8,7 +8,7 @@ use crate::table::age::age;
 use super::{UNKNOWN, text};
 
 /// A cell of an Event.
-pub fn cell(heading: &str, event: &Value, now: Timestamp) -> Value {
+pub(super) fn cell(heading: &str, event: &Value, now: Timestamp) -> Value {
     let about = either(event, "involvedObject", "regarding");
     match heading {
         "Last Seen" => last_seen(event, now).into(),

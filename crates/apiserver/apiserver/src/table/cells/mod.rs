@@ -19,13 +19,13 @@ use crate::registry::custom::Column;
 use super::age::age;
 use super::columns::{headings, names_come_last};
 
-pub use pods::conditions as pod_conditions;
+pub(super) use pods::conditions as pod_conditions;
 
 const NONE: &str = "<none>";
 const UNKNOWN: &str = "<unknown>";
 
 /// The cells of an object, one for each column of its kind.
-pub fn cells(kind: &Kind, object: &Value, now: Timestamp) -> Vec<Value> {
+pub(super) fn cells(kind: &Kind, object: &Value, now: Timestamp) -> Vec<Value> {
     // Bookmarks have no name.
     let mut name = Value::from(text(&object["metadata"]["name"]));
     if kind.group == "storage.k8s.io" && storage::is_default(object) {

@@ -12,7 +12,7 @@ use super::{NONE, items, joined, or, or_none, text};
 const SHOWN: usize = 3;
 
 /// A cell of a kind that has to do with the network.
-pub fn cell(kind: &str, heading: &str, object: &Value) -> Value {
+pub(super) fn cell(kind: &str, heading: &str, object: &Value) -> Value {
     let spec = &object["spec"];
     match (kind, heading) {
         ("Service", "Type") => text(&spec["type"]).into(),

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::{NONE, UNKNOWN, items, or, or_none, text};
 
 /// A cell of a Node.
-pub fn node(heading: &str, node: &Value) -> Value {
+pub(super) fn node(heading: &str, node: &Value) -> Value {
     let info = &node["status"]["nodeInfo"];
     match heading {
         "Status" => {

@@ -8,7 +8,7 @@ use crate::table::age::age;
 use super::{NONE, items, or, text};
 
 /// A cell of a Pod.
-pub fn cell(heading: &str, pod: &Value, now: Timestamp) -> Value {
+pub(super) fn cell(heading: &str, pod: &Value, now: Timestamp) -> Value {
     let status = &pod["status"];
     match heading {
         "Ready" => {
@@ -36,7 +36,7 @@ pub fn cell(heading: &str, pod: &Value, now: Timestamp) -> Value {
 }
 
 /// What the row of a Pod says beside its cells: Pods that are done can be left out.
-pub fn conditions(pod: &Value) -> Option<Value> {
+pub(crate) fn conditions(pod: &Value) -> Option<Value> {
     let (reason, message) = match text(&pod["status"]["phase"]) {
         "Succeeded" => ("Succeeded", "The pod has completed successfully."),
         "Failed" => ("Failed", "The pod failed."),

@@ -14,7 +14,7 @@ const MODES: [(&str, &str); 4] = [
 const UNSET: &str = "<unset>";
 
 /// A cell of a kind that has to do with storage.
-pub fn cell(kind: &str, heading: &str, object: &Value) -> Value {
+pub(super) fn cell(kind: &str, heading: &str, object: &Value) -> Value {
     let (spec, status) = (&object["spec"], &object["status"]);
     match (kind, heading) {
         ("PersistentVolume" | "PersistentVolumeClaim", "Status")
@@ -83,7 +83,7 @@ fn modes(modes: &Value) -> String {
 }
 
 /// Whether a class is used where none is named.
-pub fn is_default(class: &Value) -> bool {
+pub(super) fn is_default(class: &Value) -> bool {
     let annotations = &class["metadata"]["annotations"];
     [
         "storageclass.kubernetes.io/is-default-class",

@@ -9,7 +9,7 @@ use crate::table::age::age;
 use super::{NONE, items, joined, or, or_none, text};
 
 /// A cell of a workload.
-pub fn workload(kind: &str, heading: &str, object: &Value, now: Timestamp) -> Value {
+pub(super) fn workload(kind: &str, heading: &str, object: &Value, now: Timestamp) -> Value {
     let (spec, status) = (&object["spec"], &object["status"]);
     let number = |value: &Value| value.as_i64().unwrap_or_default();
     match (kind, heading) {
@@ -96,7 +96,7 @@ fn job_status(job: &Value) -> &'static str {
 }
 
 /// A field of all containers of a pod template.
-pub fn containers(object: &Value, field: &str) -> String {
+pub(super) fn containers(object: &Value, field: &str) -> String {
     let spec = &object["spec"];
     let templates = [
         &spec["jobTemplate"]["spec"]["template"],

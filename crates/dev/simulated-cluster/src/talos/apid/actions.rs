@@ -17,7 +17,7 @@ fn accepted(actor_id: String) -> Answered {
     })
 }
 
-pub fn apply(call: &mut Request<'_>) -> Answered {
+pub(super) fn apply(call: &mut Request<'_>) -> Answered {
     let request: m::ApplyConfigurationRequest = call.decode()?;
     let mode = ApplyMode::try_from(request.mode).map_err(|_| {
         let mode = request.mode;
@@ -30,12 +30,12 @@ pub fn apply(call: &mut Request<'_>) -> Answered {
     one(&world.apply(call.index, &request.data, mode, request.dry_run, time)?)
 }
 
-pub fn reboot(call: &mut Request<'_>) -> Answered {
+pub(super) fn reboot(call: &mut Request<'_>) -> Answered {
     let request: m::RebootRequest = call.decode()?;
     accepted(call.world.reboot(call.index, request.mode()))
 }
 
-pub fn shutdown(call: &mut Request<'_>) -> Answered {
+pub(super) fn shutdown(call: &mut Request<'_>) -> Answered {
     let request: m::ShutdownRequest = call.decode()?;
     accepted(call.world.shutdown(call.index, request.force))
 }
@@ -45,13 +45,13 @@ fn installed(call: &Request<'_>) -> Result<(), Refusal> {
     device.ok_or_else(|| Refusal::precondition("machine is not installed"))
 }
 
-pub fn rollback(call: &mut Request<'_>) -> Answered {
+pub(super) fn rollback(call: &mut Request<'_>) -> Answered {
     installed(call)?;
     call.world.rollback(call.index)?;
     done()
 }
 
-pub fn old_upgrade(call: &mut Request<'_>) -> Answered {
+pub(super) fn old_upgrade(call: &mut Request<'_>) -> Answered {
     let request: m::UpgradeRequest = call.decode()?;
     installed(call)?;
     let skips = request.force || request.preserve && call.machine().system.version.minor >= 13;
@@ -63,7 +63,7 @@ pub fn old_upgrade(call: &mut Request<'_>) -> Answered {
     })
 }
 
-pub fn reset(call: &mut Request<'_>) -> Answered {
+pub(super) fn reset(call: &mut Request<'_>) -> Answered {
     let request: m::ResetRequest = call.decode()?;
     let (mode, partitions) = (request.mode(), &request.system_partitions_to_wipe);
     let unsupported = |mode, parameter| {
@@ -131,7 +131,7 @@ struct WipeDescriptor {
 }
 
 /// The other disks have no content that could go.
-pub fn wipe_device(call: &mut Request<'_>) -> Answered {
+pub(super) fn wipe_device(call: &mut Request<'_>) -> Answered {
     for WipeDescriptor { device } in call.decode::<WipeRequest>()?.devices {
         if let Some((code, why)) = unwipeable(call, &device) {
             return Err(Refusal::new(code, format!("blockdevice {device:?} {why}")));
@@ -156,7 +156,7 @@ fn store(containerd: Option<m::ContainerdInstance>) -> Result<Store, Refusal> {
     }
 }
 
-pub fn old_pull(call: &mut Request<'_>) -> Answered {
+pub(super) fn old_pull(call: &mut Request<'_>) -> Answered {
     let request: m::ImagePullRequest = call.decode()?;
     let store = store(Some(m::ContainerdInstance {
         driver: ContainerDriver::Cri.into(),
@@ -166,13 +166,13 @@ pub fn old_pull(call: &mut Request<'_>) -> Answered {
     done()
 }
 
-pub fn pull(call: &mut Request<'_>) -> Answered {
+pub(super) fn pull(call: &mut Request<'_>) -> Answered {
     let request: m::ImageServicePullRequest = call.decode()?;
     let image = request.image_ref;
     (call.world).pull(call.index, store(request.containerd)?, &image)?;
     let digest = Sha256::digest(&image);
     let layer = m::PullProgress {
-        layer_id: digest[..6].iter().map(|it| format!("{it:02x}")).collect(),
+        layer_id: hex::encode(&digest[..6]),
         progress: Some(m::LayerProgress::default()),
     };
     let messages = [Pulling::PullProgress(layer), Pulling::Name(image)].map(|response| {
@@ -183,7 +183,7 @@ pub fn pull(call: &mut Request<'_>) -> Answered {
 }
 
 /// The call ends well whatever the exit code is.
-pub fn upgrade(call: &mut Request<'_>) -> Answered {
+pub(super) fn upgrade(call: &mut Request<'_>) -> Answered {
     let request: m::LifecycleUpgradeRequest = call.decode()?;
     installed(call)?;
     let store = store(request.containerd)

@@ -26,7 +26,7 @@ use crate::talos::shared::Shared;
 const LINGER: Duration = Duration::from_millis(200);
 
 /// The APIs of all nodes.
-pub struct Apid {
+pub(crate) struct Apid {
     shared: Arc<Shared>,
     kubernetes: Arc<Kubernetes>,
     /// For each machine, so that its key stays the same while its API does.
@@ -43,7 +43,7 @@ impl Apid {
     }
 
     /// Serves a connection until the client or the node ends it.
-    pub async fn serve(
+    pub(crate) async fn serve(
         self: Arc<Self>,
         stream: TcpStream,
         machine: usize,

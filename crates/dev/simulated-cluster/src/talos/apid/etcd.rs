@@ -8,14 +8,14 @@ use crate::talos::model::{Defect, Refusal};
 /// The number of entries by which a lagging member is behind.
 const LAG: u64 = 5_000;
 
-pub fn bootstrap(call: &mut Request<'_>) -> Answered {
+pub(super) fn bootstrap(call: &mut Request<'_>) -> Answered {
     let request: m::BootstrapRequest = call.decode()?;
     let checks_hash = !request.recover_skip_hash_check;
     (call.world).bootstrap(call.index, request.recover_etcd, checks_hash)?;
     done()
 }
 
-pub fn members(call: &mut Request<'_>) -> Answered {
+pub(super) fn members(call: &mut Request<'_>) -> Answered {
     call.on_control_plane("member list")?;
     let world = &*call.world;
     let cluster = match call.decode::<m::EtcdMemberListRequest>()?.query_local {
@@ -49,7 +49,7 @@ fn alarmed(call: &Request<'_>) -> Result<Vec<u64>, Refusal> {
 }
 
 /// A member tells its status also without a leader, and as a learner.
-pub fn status(call: &mut Request<'_>) -> Answered {
+pub(super) fn status(call: &mut Request<'_>) -> Answered {
     call.on_control_plane("etcd status")?;
     let (cluster, member) = call.world.local_member(call.index)?;
     let machine = call.machine();
@@ -82,7 +82,7 @@ pub fn status(call: &mut Request<'_>) -> Answered {
     })
 }
 
-pub fn alarms(call: &mut Request<'_>) -> Answered {
+pub(super) fn alarms(call: &mut Request<'_>) -> Answered {
     call.on_control_plane("etcd alarm list")?;
     let failed = |refusal: Refusal| refusal.within("failed to list etcd alarms");
     call.world.local_quorum(call.index).map_err(failed)?;
@@ -96,7 +96,7 @@ pub fn alarms(call: &mut Request<'_>) -> Answered {
     })
 }
 
-pub fn forfeit_leadership(call: &mut Request<'_>) -> Answered {
+pub(super) fn forfeit_leadership(call: &mut Request<'_>) -> Answered {
     call.on_control_plane("etcd forfeit leadership")?;
     one(&m::EtcdForfeitLeadership {
         metadata: None,
@@ -104,25 +104,25 @@ pub fn forfeit_leadership(call: &mut Request<'_>) -> Answered {
     })
 }
 
-pub fn leave(call: &mut Request<'_>) -> Answered {
+pub(super) fn leave(call: &mut Request<'_>) -> Answered {
     call.on_control_plane("etcd leave")?;
     call.world.leave_etcd(call.index)?;
     done()
 }
 
-pub fn remove_member(call: &mut Request<'_>) -> Answered {
+pub(super) fn remove_member(call: &mut Request<'_>) -> Answered {
     call.on_control_plane("etcd remove member")?;
     let request: m::EtcdRemoveMemberByIdRequest = call.decode()?;
     call.world.remove_member(call.index, request.member_id)?;
     done()
 }
 
-pub fn snapshot(call: &mut Request<'_>) -> Answered {
+pub(super) fn snapshot(call: &mut Request<'_>) -> Answered {
     call.on_control_plane("etcd snapshot")?;
     data(&call.world.snapshot(call.index)?)
 }
 
-pub fn recover(call: &mut Request<'_>) -> Answered {
+pub(super) fn recover(call: &mut Request<'_>) -> Answered {
     if !call.world.boot(call.index)?.cri {
         return Err(Refusal::precondition(
             "etcd service is not ready for recovery yet",

@@ -19,12 +19,12 @@ use crate::talos::model::Refusal;
 const LIMIT: usize = 32 << 20;
 
 /// The messages of an answer. A refusal is the last one.
-pub type Messages = BoxStream<'static, Result<Vec<u8>, Refusal>>;
+pub(super) type Messages = BoxStream<'static, Result<Vec<u8>, Refusal>>;
 
-pub type Body = UnsyncBoxBody<Bytes, Infallible>;
+pub(super) type Body = UnsyncBoxBody<Bytes, Infallible>;
 
 /// A string, bytes or a message as the field with this number.
-pub fn field(number: u32, content: impl AsRef<[u8]>) -> Vec<u8> {
+pub(super) fn field(number: u32, content: impl AsRef<[u8]>) -> Vec<u8> {
     let mut field = Vec::new();
     encode_key(number, WireType::LengthDelimited, &mut field);
     encode_varint(content.as_ref().len() as u64, &mut field);
@@ -33,7 +33,7 @@ pub fn field(number: u32, content: impl AsRef<[u8]>) -> Vec<u8> {
 }
 
 /// A truth value, or the first or second value of an enumeration.
-pub fn flag(number: u32, value: bool) -> Vec<u8> {
+pub(super) fn flag(number: u32, value: bool) -> Vec<u8> {
     let mut field = Vec::new();
     encode_key(number, WireType::Varint, &mut field);
     field.push(value.into());
@@ -41,7 +41,7 @@ pub fn flag(number: u32, value: bool) -> Vec<u8> {
 }
 
 /// All messages of a request.
-pub async fn read(body: Incoming) -> Result<Vec<Bytes>, Refusal> {
+pub(super) async fn read(body: Incoming) -> Result<Vec<Bytes>, Refusal> {
     let whole = Limited::new(body, LIMIT).collect().await;
     let too_large = |_| Refusal::new(Code::ResourceExhausted, "received message larger than max");
     let mut rest = whole.map_err(too_large)?.to_bytes();
@@ -81,7 +81,7 @@ fn frame(message: &[u8]) -> Frame<Bytes> {
 
 /// The response with these messages. As in Go, its headers wait for the first of them, and have the
 /// status if there is none.
-pub async fn respond(mut messages: Messages) -> Response<Body> {
+pub(super) async fn respond(mut messages: Messages) -> Response<Body> {
     let (mut headers, body) = match messages.next().await {
         Some(Ok(first)) => {
             let rest = stream::unfold(Some(messages), |messages| async {

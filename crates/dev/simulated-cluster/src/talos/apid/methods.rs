@@ -24,7 +24,7 @@ enum Access {
 
 /// What a call does and how it answers.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
+pub(super) enum Kind {
     /// Reads; one reply for each node, in a list.
     Reads,
     /// Writes; one reply for each node, in a list.
@@ -35,7 +35,7 @@ pub enum Kind {
     WritesAndStreams,
 }
 
-pub struct Method {
+pub(super) struct Method {
     /// See `Call::name`.
     pub name: &'static str,
     access: Access,
@@ -106,7 +106,7 @@ const SERVICES: [(&str, &str); 5] = [
 ];
 
 /// Whether a call has this name.
-pub fn is_call(name: &str) -> bool {
+pub(crate) fn is_call(name: &str) -> bool {
     METHODS.iter().any(|method| method.name == name)
 }
 
@@ -114,7 +114,7 @@ fn unimplemented(why: String) -> Refusal {
     Refusal::new(Code::Unimplemented, why)
 }
 
-pub fn find(path: &str) -> Result<&'static Method, Refusal> {
+pub(super) fn find(path: &str) -> Result<&'static Method, Refusal> {
     let (service, call) = path
         .trim_start_matches('/')
         .split_once('/')
@@ -133,7 +133,7 @@ pub fn find(path: &str) -> Result<&'static Method, Refusal> {
 impl Method {
     /// Whether a machine has this call, and for this client. Without roles, it is one without a
     /// certificate in maintenance mode.
-    pub fn admit(&self, machine: &Machine, roles: Option<&[String]>) -> Result<(), Refusal> {
+    pub(super) fn admit(&self, machine: &Machine, roles: Option<&[String]>) -> Result<(), Refusal> {
         let is_new = machine.system.version.minor >= 13;
         if let Some((service @ ("Image" | "Lifecycle"), _)) = self.name.split_once('.')
             && !is_new
@@ -170,7 +170,7 @@ impl Method {
     }
 
     /// The arguments that matter, as `Call::detail` has them.
-    pub fn detail(&self, message: Option<&Bytes>) -> Result<String, Refusal> {
+    pub(super) fn detail(&self, message: Option<&Bytes>) -> Result<String, Refusal> {
         let reboot = |mode| match mode {
             RebootMode::Default => "DEFAULT",
             RebootMode::Powercycle => "POWERCYCLE",

@@ -12,7 +12,7 @@ use crate::talos::{certificates, kubernetes};
 
 const ROLES: [&str; 4] = ["os:admin", "os:operator", "os:reader", "os:etcd:backup"];
 
-pub fn version(call: &mut Request<'_>) -> Answered {
+pub(super) fn version(call: &mut Request<'_>) -> Answered {
     let platform = &call.machine().system.platform;
     one(&m::Version {
         metadata: None,
@@ -36,7 +36,7 @@ pub fn version(call: &mut Request<'_>) -> Answered {
     })
 }
 
-pub fn services(call: &mut Request<'_>) -> Answered {
+pub(super) fn services(call: &mut Request<'_>) -> Answered {
     let time = timestamp(call.start_time);
     let services = call.world.services(call.index).into_iter();
     let services = services.map(|service| m::ServiceInfo {
@@ -66,7 +66,7 @@ pub fn services(call: &mut Request<'_>) -> Answered {
 }
 
 /// In KiB.
-pub fn memory(_: &mut Request<'_>) -> Answered {
+pub(super) fn memory(_: &mut Request<'_>) -> Answered {
     one(&m::Memory {
         metadata: None,
         meminfo: Some(m::MemInfo {
@@ -77,7 +77,7 @@ pub fn memory(_: &mut Request<'_>) -> Answered {
     })
 }
 
-pub fn disks(call: &mut Request<'_>) -> Answered {
+pub(super) fn disks(call: &mut Request<'_>) -> Answered {
     let machine = call.machine();
     let disks = DISKS.iter().map(|disk| m::Disk {
         size: disk.size,
@@ -103,7 +103,7 @@ pub fn disks(call: &mut Request<'_>) -> Answered {
 }
 
 /// There is no file but those named here.
-pub fn read(call: &mut Request<'_>) -> Answered {
+pub(super) fn read(call: &mut Request<'_>) -> Answered {
     let machine = call.machine();
     let content = match call.decode::<m::ReadRequest>()?.path.as_str() {
         "/proc/sys/kernel/random/boot_id" => machine.boot_id.clone(),
@@ -123,7 +123,7 @@ pub fn read(call: &mut Request<'_>) -> Answered {
     data(format!("{content}\n").as_bytes())
 }
 
-pub fn kubeconfig(call: &mut Request<'_>) -> Answered {
+pub(super) fn kubeconfig(call: &mut Request<'_>) -> Answered {
     call.on_control_plane("kubeconfig")?;
     let configuration = call.machine().active().ok_or_else(Refusal::gone)?;
     let (name, server) = (configuration.cluster_name(), configuration.endpoint());
@@ -140,7 +140,7 @@ pub fn kubeconfig(call: &mut Request<'_>) -> Answered {
 }
 
 /// The certificate has one role, the strongest of those asked for.
-pub fn client_configuration(call: &mut Request<'_>) -> Answered {
+pub(super) fn client_configuration(call: &mut Request<'_>) -> Answered {
     let configuration = call.machine().active().filter(|it| it.is_control_plane());
     let configuration = configuration.ok_or_else(|| {
         Refusal::precondition(

@@ -12,7 +12,7 @@ use crate::talos::model::{Machine, Refusal, World};
 use crate::talos::shared::Follow;
 
 /// A call at the node that it means.
-pub struct Request<'a> {
+pub(super) struct Request<'a> {
     pub world: &'a mut World,
     pub index: usize,
     pub is_admin: bool,
@@ -22,31 +22,31 @@ pub struct Request<'a> {
 }
 
 /// What a handler has to say.
-pub enum Answer {
+pub(super) enum Answer {
     Messages(Vec<Vec<u8>>),
     Stream(Follow),
     /// Nothing, ever.
     Silence,
 }
 
-pub type Answered = Result<Answer, Refusal>;
+pub(super) type Answered = Result<Answer, Refusal>;
 
-pub fn one(message: &impl Message) -> Answered {
+pub(super) fn one(message: &impl Message) -> Answered {
     Ok(Answer::Messages(vec![message.encode_to_vec()]))
 }
 
 /// A message without fields.
-pub fn done() -> Answered {
+pub(super) fn done() -> Answered {
     Ok(Answer::Messages(vec![Vec::new()]))
 }
 
 /// A stream of `Data`, in pieces.
-pub fn data(content: &[u8]) -> Answered {
+pub(super) fn data(content: &[u8]) -> Answered {
     let pieces = content.chunks(8192).map(|it| super::grpc::field(2, it));
     Ok(Answer::Messages(pieces.collect()))
 }
 
-pub fn decode<M: Message + Default>(message: Option<&Bytes>) -> Result<M, Refusal> {
+pub(super) fn decode<M: Message + Default>(message: Option<&Bytes>) -> Result<M, Refusal> {
     let failed = |why: &dyn std::fmt::Display| {
         Refusal::new(
             Code::Internal,
@@ -58,12 +58,12 @@ pub fn decode<M: Message + Default>(message: Option<&Bytes>) -> Result<M, Refusa
 }
 
 /// A negative one is none.
-pub fn duration(duration: &messages::Duration) -> Duration {
+pub(super) fn duration(duration: &messages::Duration) -> Duration {
     let seconds = duration.seconds.try_into().unwrap_or_default();
     Duration::new(seconds, duration.nanos.try_into().unwrap_or_default())
 }
 
-pub fn timestamp(time: Timestamp) -> Option<messages::Timestamp> {
+pub(super) fn timestamp(time: Timestamp) -> Option<messages::Timestamp> {
     Some(messages::Timestamp {
         seconds: time.as_second(),
         nanos: time.subsec_nanosecond(),
@@ -71,16 +71,16 @@ pub fn timestamp(time: Timestamp) -> Option<messages::Timestamp> {
 }
 
 impl Request<'_> {
-    pub fn decode<M: Message + Default>(&self) -> Result<M, Refusal> {
+    pub(super) fn decode<M: Message + Default>(&self) -> Result<M, Refusal> {
         decode(self.messages.first())
     }
 
-    pub fn machine(&self) -> &Machine {
+    pub(super) fn machine(&self) -> &Machine {
         &self.world.machines[self.index]
     }
 
     /// Refuses `what` on a worker.
-    pub fn on_control_plane(&self, what: &str) -> Result<(), Refusal> {
+    pub(super) fn on_control_plane(&self, what: &str) -> Result<(), Refusal> {
         if self
             .machine()
             .active()

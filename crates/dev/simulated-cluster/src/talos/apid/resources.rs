@@ -89,7 +89,7 @@ impl Collection {
     }
 }
 
-pub fn get(call: &mut Request<'_>) -> Answered {
+pub(super) fn get(call: &mut Request<'_>) -> Answered {
     let m::GetRequest {
         namespace,
         r#type,
@@ -102,7 +102,7 @@ pub fn get(call: &mut Request<'_>) -> Answered {
     Ok(Answer::Messages(vec![field(1, resource)]))
 }
 
-pub fn list(call: &mut Request<'_>) -> Answered {
+pub(super) fn list(call: &mut Request<'_>) -> Answered {
     let request: m::ListRequest = call.decode()?;
     let collection = Collection::open(call, request.namespace, &request.r#type)?;
     let resources = collection.read(call.world, None).into_iter();
@@ -122,7 +122,7 @@ fn event(kind: WatchEventType, resource: &[u8], old: Option<Vec<u8>>) -> Vec<u8>
 
 /// After an empty message, a watch of one resource says at once whether it is there; a watch of all
 /// lists them only if it is asked to.
-pub fn watch(call: &mut Request<'_>) -> Answered {
+pub(super) fn watch(call: &mut Request<'_>) -> Answered {
     let request: m::WatchRequest = call.decode()?;
     let collection = Collection::open(call, request.namespace, &request.r#type)?;
     let (id, options) = (request.id, request.options.unwrap_or_default());

@@ -34,7 +34,7 @@ const DISRUPTIVE: [&str; 6] = [
 ];
 
 /// What all calls of one connection share.
-pub struct Connection {
+pub(super) struct Connection {
     pub(in crate::talos) shared: Arc<Shared>,
     pub kubernetes: Arc<Kubernetes>,
     /// The machine that was dialled.
@@ -55,7 +55,7 @@ struct Delivery {
     serial: u64,
 }
 
-pub async fn respond(
+pub(super) async fn respond(
     connection: Arc<Connection>,
     request: http::Request<Incoming>,
 ) -> Response<Body> {

@@ -80,7 +80,7 @@ fn encode(happening: &Happening) -> m::Any {
 }
 
 /// The first message is empty, and tells that the stream is there.
-pub fn events(call: &mut Request<'_>) -> Answered {
+pub(super) fn events(call: &mut Request<'_>) -> Answered {
     let request: m::EventsRequest = call.decode()?;
     let (index, now) = (call.index, call.world.now);
     let events = &call.world.boot(index)?.events;
@@ -114,7 +114,7 @@ pub fn events(call: &mut Request<'_>) -> Answered {
     })))
 }
 
-pub fn dmesg(call: &mut Request<'_>) -> Answered {
+pub(super) fn dmesg(call: &mut Request<'_>) -> Answered {
     let request: m::DmesgRequest = call.decode()?;
     let (index, time) = (call.index, call.start_time);
     let mut next = usize::from(request.tail) * call.world.boot(index)?.log.len();

@@ -19,7 +19,7 @@ use crate::talos::certificates::{self, Error, Identity, MASTERS};
 use crate::talos::model::{Authority, Configuration};
 
 /// The way to the embedded server.
-pub struct Front {
+pub(crate) struct Front {
     address: SocketAddr,
     connector: TlsConnector,
 }
@@ -32,7 +32,7 @@ fn roots(authority: &str) -> Result<RootCertStore, Error> {
 
 impl Front {
     /// For the server at `address`, and its own kubeconfig.
-    pub fn new(address: SocketAddr, kubeconfig: &str) -> Result<Self, Error> {
+    pub(crate) fn new(address: SocketAddr, kubeconfig: &str) -> Result<Self, Error> {
         let kubeconfig: Value = serde_saphyr::from_str(kubeconfig)?;
         let pem = |key: &str| -> Result<String, Error> {
             let encoded = text(&kubeconfig["users"][0]["user"][key]);
@@ -55,7 +55,7 @@ impl Front {
     }
 
     /// Serves a connection to the control plane at `node` until one side ends it.
-    pub async fn serve(
+    pub(crate) async fn serve(
         &self,
         stream: TcpStream,
         node: Ipv4Addr,
@@ -99,7 +99,7 @@ impl Front {
 }
 
 /// An administrator's kubeconfig, with the names that Talos gives.
-pub fn kubeconfig(authority: &Authority, name: &str, server: &str) -> Result<String, Error> {
+pub(crate) fn kubeconfig(authority: &Authority, name: &str, server: &str) -> Result<String, Error> {
     let (admin, identity) = (
         format!("admin@{name}"),
         certificates::administrator(authority)?,

@@ -9,10 +9,10 @@ use crate::api::{items, now};
 use crate::talos::model::{Machine, NodeReport, StaticPod, system_uuid};
 use crate::workloads::NO_NETWORK;
 
-pub const MIRROR: &str = "kubernetes.io/config.mirror";
+pub(super) const MIRROR: &str = "kubernetes.io/config.mirror";
 
 /// A Node as its kubelet registers it.
-pub fn node(name: &str, address: Ipv4Addr) -> Value {
+pub(super) fn node(name: &str, address: Ipv4Addr) -> Value {
     let range = format!("10.244.{}.0/24", address.octets()[3]);
     json!({
         "apiVersion": "v1",
@@ -25,7 +25,7 @@ pub fn node(name: &str, address: Ipv4Addr) -> Value {
 }
 
 /// The status of a Node that was `before`.
-pub fn node_status(report: &NodeReport, address: Ipv4Addr, before: &Value) -> Value {
+pub(super) fn node_status(report: &NodeReport, address: Ipv4Addr, before: &Value) -> Value {
     let (now, lacks_network) = (now(), report.ready == "True" && !report.has_network);
     let ready = if lacks_network { "False" } else { report.ready };
     let (reason, message) = match report.ready {
@@ -59,7 +59,7 @@ pub fn node_status(report: &NodeReport, address: Ipv4Addr, before: &Value) -> Va
 }
 
 /// The Pod that Talos gives the kubelet, after `controllers/k8s/control_plane_static_pod.go`.
-pub fn static_pod(pod: &StaticPod) -> Value {
+pub(crate) fn static_pod(pod: &StaticPod) -> Value {
     let (component, image) = (pod.component, &pod.image);
     let tag = image.split('@').next().and_then(|it| it.rsplit(':').next());
     json!({
@@ -88,11 +88,11 @@ pub fn static_pod(pod: &StaticPod) -> Value {
 }
 
 /// The same, with what the kubelet of a Node adds. Its hash changes with the Pod and the Node.
-pub fn mirror_pod(node: &Value, pod: &StaticPod) -> Value {
+pub(super) fn mirror_pod(node: &Value, pod: &StaticPod) -> Value {
     let (name, uid) = (&node["metadata"]["name"], &node["metadata"]["uid"]);
     let mut mirror = static_pod(pod);
     let hash = Sha256::digest(format!("{uid}{mirror}"));
-    let hash: String = hash[..16].iter().map(|it| format!("{it:02x}")).collect();
+    let hash = hex::encode(&hash[..16]);
     let metadata = &mut mirror["metadata"];
     metadata["name"] = format!("{}-{}", pod.component, name.as_str().unwrap_or_default()).into();
     metadata["ownerReferences"] =
@@ -108,7 +108,7 @@ pub fn mirror_pod(node: &Value, pod: &StaticPod) -> Value {
 
 /// Whether one of these DaemonSets is a CNI that works: it writes the CNI's settings on the host, and
 /// reaches the API server by kube-proxy or by an address that it was given.
-pub fn has_cni(daemon_sets: &[Value]) -> bool {
+pub(super) fn has_cni(daemon_sets: &[Value]) -> bool {
     let has_proxy = daemon_sets
         .iter()
         .any(|it| it["metadata"]["name"] == "kube-proxy");
@@ -169,7 +169,7 @@ fn proxy(image: &str) -> Vec<Value> {
 }
 
 /// The bootstrap manifests of a control plane, by id. There is neither CNI nor CoreDNS.
-pub fn manifests(machine: &Machine) -> Vec<(String, Vec<Value>)> {
+pub(crate) fn manifests(machine: &Machine) -> Vec<(String, Vec<Value>)> {
     let Some(configuration) = machine.active().filter(|it| it.is_control_plane()) else {
         return Vec::new();
     };

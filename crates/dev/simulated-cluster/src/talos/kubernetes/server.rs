@@ -8,7 +8,7 @@ use crate::talos::certificates::Error;
 use crate::workloads;
 
 /// The API server behind all control planes.
-pub struct Kubernetes {
+pub(crate) struct Kubernetes {
     server: Server,
     /// It does not go through a node.
     pub api: Api,
@@ -18,7 +18,7 @@ pub struct Kubernetes {
 }
 
 impl Kubernetes {
-    pub async fn start(has_pods: bool) -> Result<Self, Error> {
+    pub(crate) async fn start(has_pods: bool) -> Result<Self, Error> {
         let server = Server::builder()
             .simulate_workloads(has_pods)
             .start()
@@ -37,7 +37,7 @@ impl Kubernetes {
     }
 
     /// The kubeconfig that does not go through a node.
-    pub fn direct_kubeconfig(&self) -> &str {
+    pub(crate) fn direct_kubeconfig(&self) -> &str {
         self.server.kubeconfig()
     }
 }

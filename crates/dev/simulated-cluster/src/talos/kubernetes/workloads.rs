@@ -25,7 +25,7 @@ impl Api {
 
     /// Waits until kube-proxy, if there is one, is on `nodes` Nodes, and all Pods of kube-system are
     /// Ready.
-    pub async fn until_system_runs(&self, nodes: usize) -> kube::Result<()> {
+    pub(crate) async fn until_system_runs(&self, nodes: usize) -> kube::Result<()> {
         let proxy = "/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy";
         self.until(proxy, &|proxy| proxy["status"]["numberReady"] == nodes)
             .await?;
@@ -39,7 +39,7 @@ impl Api {
     }
 
     /// The Pods are led to their Nodes one by one, by a label that in the end all Nodes have.
-    pub async fn deploy(
+    pub(crate) async fn deploy(
         &self,
         name: &str,
         nodes: &[&str],
@@ -85,7 +85,7 @@ impl Api {
             .map(drop)
     }
 
-    pub async fn add_budget(&self, name: &str) -> kube::Result<()> {
+    pub(crate) async fn add_budget(&self, name: &str) -> kube::Result<()> {
         let budget = json!({
             "apiVersion": "policy/v1",
             "kind": "PodDisruptionBudget",
@@ -97,7 +97,7 @@ impl Api {
         self.until(&format!("{BUDGETS}/{name}"), &is_counted).await
     }
 
-    pub async fn remove_budget(&self, name: &str) -> kube::Result<()> {
+    pub(crate) async fn remove_budget(&self, name: &str) -> kube::Result<()> {
         self.delete(&format!("{BUDGETS}/{name}")).await
     }
 }

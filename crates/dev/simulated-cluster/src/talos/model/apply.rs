@@ -36,7 +36,7 @@ fn diff(old: Option<&Configuration>, new: &Configuration) -> String {
 }
 
 impl World {
-    pub fn apply(
+    pub(crate) fn apply(
         &mut self,
         index: usize,
         data: &[u8],
@@ -146,7 +146,7 @@ impl World {
     }
 
     /// Whether a machine takes a configuration.
-    pub fn check(&self, index: usize, configuration: &Configuration) -> Result<(), String> {
+    pub(crate) fn check(&self, index: usize, configuration: &Configuration) -> Result<(), String> {
         let machine = &self.machines[index];
         if configuration.main().is_null() {
             return Err(

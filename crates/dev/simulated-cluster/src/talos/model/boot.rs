@@ -16,12 +16,12 @@ pub(super) const START: u8 = 2;
 
 impl World {
     /// Lets all machines do at once what they can do by themselves.
-    pub fn run_until_still(&mut self) {
+    pub(crate) fn run_until_still(&mut self) {
         while self.tick() {}
     }
 
     /// Makes a cluster of the machines; the first is a control plane, and is bootstrapped.
-    pub fn form(&mut self, configurations: &[Arc<Configuration>]) {
+    pub(crate) fn form(&mut self, configurations: &[Arc<Configuration>]) {
         for (index, configuration) in configurations.iter().enumerate() {
             self.preinstall(index, configuration.clone());
         }
@@ -33,7 +33,7 @@ impl World {
     }
 
     /// Puts Talos and a configuration on the disk of a machine, and starts it anew.
-    pub fn preinstall(&mut self, index: usize, configuration: Arc<Configuration>) {
+    pub(crate) fn preinstall(&mut self, index: usize, configuration: Arc<Configuration>) {
         let machine = &mut self.machines[index];
         let system = System {
             arguments: machine.extra_kernel_arguments(&configuration),
@@ -49,23 +49,23 @@ impl World {
     }
 
     /// Gives a machine an empty disk, and starts it from its boot media.
-    pub fn replace_disk(&mut self, index: usize) {
+    pub(crate) fn replace_disk(&mut self, index: usize) {
         self.machines[index].disk = SystemDisk::default();
         self.go_down(index, Power::Cycle);
     }
 
-    pub fn power_off(&mut self, index: usize) {
+    pub(crate) fn power_off(&mut self, index: usize) {
         self.go_down(index, Power::Off);
     }
 
-    pub fn power_on(&mut self, index: usize) {
+    pub(crate) fn power_on(&mut self, index: usize) {
         let machine = &mut self.machines[index];
         if machine.power == Power::Off {
             machine.power = Power::Cycle;
         }
     }
 
-    pub fn cure(&mut self, index: usize, defect: &Defect) {
+    pub(crate) fn cure(&mut self, index: usize, defect: &Defect) {
         let machine = &mut self.machines[index];
         machine.defects.retain(|(it, _)| it != defect);
         if *defect == Defect::IllAfterUpgrade {

@@ -11,7 +11,7 @@ use super::version::Version;
 pub(super) use crate::api::{items, text};
 
 /// A component of the control plane.
-pub struct Component {
+pub(crate) struct Component {
     pub name: &'static str,
     /// Its key in `cluster`.
     key: &'static str,
@@ -20,7 +20,7 @@ pub struct Component {
 }
 
 /// The static Pods of a control plane.
-pub const COMPONENTS: [Component; 3] = [
+pub(super) const COMPONENTS: [Component; 3] = [
     Component {
         name: "kube-apiserver",
         key: "apiServer",
@@ -40,13 +40,13 @@ pub const COMPONENTS: [Component; 3] = [
 
 /// A CA, as a configuration has it: base64 of PEM.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Authority {
+pub(crate) struct Authority {
     pub certificate: String,
     pub key: String,
 }
 
 /// The text that was applied, and its documents.
-pub struct Configuration {
+pub(crate) struct Configuration {
     pub text: String,
     pub documents: Vec<Value>,
 }
@@ -69,7 +69,7 @@ fn documents(yaml: &str) -> Result<Vec<Value>, String> {
 }
 
 impl Configuration {
-    pub fn parse(bytes: &[u8]) -> Result<Self, String> {
+    pub(crate) fn parse(bytes: &[u8]) -> Result<Self, String> {
         let text = String::from_utf8(bytes.to_vec())
             .map_err(|_| "decode error: yaml: invalid leading UTF-8 octet")?;
         let documents = documents(text.trim_start_matches('\u{feff}'))?;
@@ -80,22 +80,22 @@ impl Configuration {
     }
 
     /// The document `version: v1alpha1`; null if there is none.
-    pub fn main(&self) -> &Value {
+    pub(crate) fn main(&self) -> &Value {
         self.document("")
     }
 
     /// The first document of a kind; null if there is none.
-    pub fn document(&self, kind: &str) -> &Value {
+    pub(crate) fn document(&self, kind: &str) -> &Value {
         let mut documents = self.documents.iter();
         let found = documents.find(|document| text(&document["kind"]) == kind);
         found.unwrap_or(&Value::Null)
     }
 
-    pub fn machine(&self) -> &Value {
+    pub(crate) fn machine(&self) -> &Value {
         &self.main()["machine"]
     }
 
-    pub fn cluster(&self) -> &Value {
+    pub(crate) fn cluster(&self) -> &Value {
         &self.main()["cluster"]
     }
 
@@ -105,12 +105,12 @@ impl Configuration {
             .unwrap_or(old)
     }
 
-    pub fn is_control_plane(&self) -> bool {
+    pub(crate) fn is_control_plane(&self) -> bool {
         matches!(text(&self.machine()["type"]), "controlplane" | "init")
     }
 
     /// The key is empty on a worker.
-    pub fn authority(&self) -> Authority {
+    pub(crate) fn authority(&self) -> Authority {
         Authority {
             certificate: text(&self.machine()["ca"]["crt"]).to_owned(),
             key: text(&self.machine()["ca"]["key"]).to_owned(),
@@ -118,7 +118,7 @@ impl Configuration {
     }
 
     /// The key is empty on a worker. The document of 1.14 has plain PEM.
-    pub fn kubernetes_authority(&self) -> Authority {
+    pub(crate) fn kubernetes_authority(&self) -> Authority {
         let new = &self.document("KubeAPIServerCAConfig")["issuingCA"];
         let part = |key: &str, old_key: &str| match new[key].as_str() {
             Some(pem) => BASE64_STANDARD.encode(pem),
@@ -131,7 +131,7 @@ impl Configuration {
     }
 
     /// The names in the certificate of the API server, besides the node's address.
-    pub fn kubernetes_names(&self) -> Vec<String> {
+    pub(crate) fn kubernetes_names(&self) -> Vec<String> {
         let old = items(&self.cluster()["apiServer"]["certSANs"]).iter();
         let names = old.chain(items(
             &self.document("KubeAPIServerConfig")["certExtraSANs"],
@@ -141,7 +141,7 @@ impl Configuration {
     }
 
     /// A text that is the same for all nodes whose configurations were made of the same secrets.
-    pub fn shared_secrets(&self) -> String {
+    pub(crate) fn shared_secrets(&self) -> String {
         [
             &self.authority().certificate,
             self.machine_token(),
@@ -151,7 +151,7 @@ impl Configuration {
     }
 
     /// Whether the node takes part in the election for this address.
-    pub fn has_vip(&self, address: &str) -> bool {
+    pub(crate) fn has_vip(&self, address: &str) -> bool {
         let links = items(&self.machine()["network"]["interfaces"]).iter();
         let mut links = links.flat_map(|link| items(&link["vlans"]).iter().chain([link]));
         let mut documents = self.documents.iter();
@@ -160,7 +160,7 @@ impl Configuration {
     }
 
     /// Whether Talos installs a CNI. With the documents of 1.14, Flannel has to be asked for.
-    pub fn has_cni(&self) -> bool {
+    pub(crate) fn has_cni(&self) -> bool {
         match self.document("KubeNetworkConfig").is_null() {
             true => self.cluster()["network"]["cni"]["name"] != "none",
             false => !self.document("KubeFlannelCNIConfig").is_null(),
@@ -168,72 +168,72 @@ impl Configuration {
     }
 
     /// The further CAs whose clients are let in.
-    pub fn accepted_authorities(&self) -> Vec<String> {
+    pub(crate) fn accepted_authorities(&self) -> Vec<String> {
         let accepted = items(&self.machine()["acceptedCAs"]).iter();
         accepted.map(|ca| text(&ca["crt"]).to_owned()).collect()
     }
 
     /// The further names in the certificate of the API.
-    pub fn certificate_names(&self) -> Vec<String> {
+    pub(crate) fn certificate_names(&self) -> Vec<String> {
         let names = items(&self.machine()["certSANs"]).iter();
         names.map(|name| text(name).to_owned()).collect()
     }
 
     /// The token with which a worker asks trustd for its certificate.
-    pub fn machine_token(&self) -> &str {
+    pub(crate) fn machine_token(&self) -> &str {
         text(&self.machine()["token"])
     }
 
     /// The token with which a kubelet joins.
-    pub fn cluster_token(&self) -> &str {
+    pub(crate) fn cluster_token(&self) -> &str {
         text(&self.cluster()["token"])
     }
 
-    pub fn etcd_authority(&self) -> &str {
+    pub(crate) fn etcd_authority(&self) -> &str {
         text(&self.cluster()["etcd"]["ca"]["crt"])
     }
 
-    pub fn cluster_name(&self) -> &str {
+    pub(crate) fn cluster_name(&self) -> &str {
         text(&self.either("KubeClusterConfig", self.cluster())["clusterName"])
     }
 
-    pub fn endpoint(&self) -> &str {
+    pub(crate) fn endpoint(&self) -> &str {
         text(&self.either("KubeClusterConfig", &self.cluster()["controlPlane"])["endpoint"])
     }
 
     /// With its domain, if it has one.
-    pub fn hostname(&self) -> Option<&str> {
+    pub(crate) fn hostname(&self) -> Option<&str> {
         let old = &self.machine()["network"];
         let names = [self.document("HostnameConfig"), old].map(|place| text(&place["hostname"]));
         names.into_iter().find(|name| !name.is_empty())
     }
 
-    pub fn has_discovery(&self) -> bool {
+    pub(crate) fn has_discovery(&self) -> bool {
         self.cluster()["discovery"]["enabled"] == true
             || !self.document("DiscoveryServiceConfig").is_null()
     }
 
     /// The settings whose change restarts the kubelet.
-    pub fn kubelet(&self) -> &Value {
+    pub(crate) fn kubelet(&self) -> &Value {
         self.either("KubeletConfig", &self.machine()["kubelet"])
     }
 
-    pub fn kubelet_image(&self, talos: Version) -> String {
+    pub(crate) fn kubelet_image(&self, talos: Version) -> String {
         image(self.kubelet(), "ghcr.io/siderolabs/kubelet", talos)
     }
 
     /// The settings whose change restarts a component.
-    pub fn component(&self, component: &Component) -> &Value {
+    pub(crate) fn component(&self, component: &Component) -> &Value {
         self.either(component.kind, &self.cluster()[component.key])
     }
 
-    pub fn component_image(&self, component: &Component, talos: Version) -> String {
+    pub(crate) fn component_image(&self, component: &Component, talos: Version) -> String {
         let repository = format!("registry.k8s.io/{}", component.name);
         image(self.component(component), &repository, talos)
     }
 
     /// The program and its `extraArgs`.
-    pub fn component_command(&self, component: &Component) -> Vec<String> {
+    pub(crate) fn component_command(&self, component: &Component) -> Vec<String> {
         let arguments = entries(&self.component(component)["extraArgs"]);
         let flags = arguments.map(|(name, value)| format!("--{name}={value}"));
         let program = format!("/usr/local/bin/{}", component.name);
@@ -241,7 +241,7 @@ impl Configuration {
     }
 
     /// None if kube-proxy is turned off.
-    pub fn proxy_image(&self, talos: Version) -> Option<String> {
+    pub(crate) fn proxy_image(&self, talos: Version) -> Option<String> {
         let proxy = self.either("KubeProxyConfig", &self.cluster()["proxy"]);
         let left_out = proxy.is_null() && !self.document("KubeClusterConfig").is_null();
         let off = left_out || proxy["disabled"] == true || proxy["enabled"] == false;
@@ -249,7 +249,7 @@ impl Configuration {
     }
 
     /// The names and objects of the manifests that the configuration holds.
-    pub fn inline_manifests(&self) -> Vec<(&str, Vec<Value>)> {
+    pub(crate) fn inline_manifests(&self) -> Vec<(&str, Vec<Value>)> {
         let old = items(&self.cluster()["inlineManifests"]).iter();
         let new = self.documents.iter();
         let new = new.filter(|document| document["kind"] == "KubeInlineManifestConfig");
@@ -263,7 +263,7 @@ impl Configuration {
     }
 
     /// `labels` or `annotations` of the Node, with the key that they had before 1.14.
-    pub fn node_metadata(&self, key: &str, old_key: &str) -> Vec<(String, String)> {
+    pub(crate) fn node_metadata(&self, key: &str, old_key: &str) -> Vec<(String, String)> {
         let places = [
             &self.machine()[old_key],
             &self.document("KubeNodeConfig")[key],
@@ -272,7 +272,7 @@ impl Configuration {
     }
 
     /// Whether the Node has the taint of control planes.
-    pub fn repels_workloads(&self) -> bool {
+    pub(crate) fn repels_workloads(&self) -> bool {
         let node = self.document("KubeNodeConfig");
         let cluster = self.cluster();
         match node.is_null() {
@@ -285,7 +285,7 @@ impl Configuration {
     }
 
     /// Empty if it is left to the version that runs.
-    pub fn install_image(&self) -> &str {
+    pub(crate) fn install_image(&self) -> &str {
         match self.document("UnattendedInstallConfig") {
             Value::Null => text(&self.machine()["install"]["image"]),
             document => text(&document["installer"]["image"]),

@@ -4,7 +4,7 @@
 
 /// A member.
 #[derive(Clone, Debug)]
-pub struct Member {
+pub(crate) struct Member {
     pub id: u64,
     pub name: String,
     /// The machine at its peer URL.
@@ -15,7 +15,7 @@ pub struct Member {
 }
 
 /// A cluster.
-pub struct Cluster {
+pub(crate) struct Cluster {
     pub id: u64,
     /// The id of the cluster whose content it has: its own, or that of a snapshot.
     pub content: u64,
@@ -32,16 +32,16 @@ pub struct Cluster {
 const UNHEALTHY: &str = "etcdserver: unhealthy cluster";
 
 impl Cluster {
-    pub fn member(&self, id: u64) -> Option<&Member> {
+    pub(crate) fn member(&self, id: u64) -> Option<&Member> {
         self.members.iter().find(|member| member.id == id)
     }
 
-    pub fn voters(&self) -> impl Iterator<Item = &Member> {
+    pub(crate) fn voters(&self) -> impl Iterator<Item = &Member> {
         self.members.iter().filter(|member| !member.learner)
     }
 
     /// Keeps the leader, finds a new one, or has none.
-    pub fn elect(&mut self) {
+    pub(crate) fn elect(&mut self) {
         let up: Vec<u64> = self.voters().filter(|it| it.up).map(|it| it.id).collect();
         if up.len() * 2 <= self.voters().count() {
             self.leader = None;
@@ -50,14 +50,14 @@ impl Cluster {
         }
     }
 
-    pub fn lead(&mut self, id: u64) {
+    pub(crate) fn lead(&mut self, id: u64) {
         self.leader = Some(id);
         self.term += 1;
         self.index += 1;
     }
 
     /// Adds a learner.
-    pub fn add(&mut self, member: Member) -> Result<(), &'static str> {
+    pub(crate) fn add(&mut self, member: Member) -> Result<(), &'static str> {
         if self.voters().any(|voter| !voter.up) {
             return Err(UNHEALTHY);
         }
@@ -73,7 +73,7 @@ impl Cluster {
     }
 
     /// Removes a member, unless it runs and those that stay would have no quorum.
-    pub fn remove(&mut self, id: u64) -> Result<(), &'static str> {
+    pub(crate) fn remove(&mut self, id: u64) -> Result<(), &'static str> {
         let member = self.member(id).ok_or("etcdserver: member not found")?;
         if !member.learner {
             let staying = || self.voters().filter(|voter| voter.id != id);

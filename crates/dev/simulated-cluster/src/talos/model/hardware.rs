@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 
 /// A block device.
-pub struct Disk {
+pub(crate) struct Disk {
     /// Without `/dev/`.
     pub name: &'static str,
     /// In bytes.
@@ -15,7 +15,7 @@ pub struct Disk {
 }
 
 /// Talos lists the loop device of its own root file system, too.
-pub const DISKS: [Disk; 3] = [
+pub(crate) const DISKS: [Disk; 3] = [
     Disk {
         name: "loop0",
         size: 75_120_640,
@@ -43,7 +43,7 @@ pub const DISKS: [Disk; 3] = [
 ];
 
 /// As `SATA-0011`; empty for the loop device.
-pub fn serial(address: Ipv4Addr, disk: &Disk) -> String {
+pub(crate) fn serial(address: Ipv4Addr, disk: &Disk) -> String {
     match disk.transport {
         "" => String::new(),
         transport => format!("{}-{:04}", transport.to_uppercase(), address.octets()[3]),
@@ -51,10 +51,10 @@ pub fn serial(address: Ipv4Addr, disk: &Disk) -> String {
 }
 
 /// Of the network card with this number, from 1.
-pub fn mac_address(address: Ipv4Addr, card: u8) -> String {
+pub(crate) fn mac_address(address: Ipv4Addr, card: u8) -> String {
     format!("52:54:00:5a:{card:02x}:{:02x}", address.octets()[3])
 }
 
-pub fn system_uuid(address: Ipv4Addr) -> String {
+pub(crate) fn system_uuid(address: Ipv4Addr) -> String {
     format!("5a4db0c5-0000-4000-8000-{:012x}", address.to_bits())
 }

@@ -6,7 +6,7 @@ use super::version::Version;
 
 /// A Talos in a boot slot, on boot media or in an installer image.
 #[derive(Clone, Debug)]
-pub struct System {
+pub(crate) struct System {
     pub version: Version,
     pub schematic: Option<String>,
     /// Such as `metal`.
@@ -23,7 +23,7 @@ pub struct System {
 
 /// Where a node keeps an image: the two daemons of containerd, and the namespaces of the second.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Store {
+pub(crate) enum Store {
     /// In memory.
     System,
     CriSystem,
@@ -32,7 +32,7 @@ pub enum Store {
 
 /// All registries. An image exists unless it is an installer of an unknown version or schematic.
 #[derive(Debug, Default)]
-pub struct Registry {
+pub(crate) struct Registry {
     /// The extensions of each schematic.
     pub schematics: BTreeMap<String, Vec<String>>,
 }
@@ -41,13 +41,13 @@ const FACTORY: &str = "factory.talos.dev/";
 const PLAIN_INSTALLER: &str = "ghcr.io/siderolabs/installer";
 
 impl Registry {
-    pub fn has(&self, image: &str) -> bool {
+    pub(crate) fn has(&self, image: &str) -> bool {
         let is_installer = image.starts_with(FACTORY) || image.starts_with(PLAIN_INSTALLER);
         !is_installer || self.installer(image).is_some()
     }
 
     /// What an image installs.
-    pub fn installer(&self, image: &str) -> Option<System> {
+    pub(crate) fn installer(&self, image: &str) -> Option<System> {
         let (repository, tag) = image.split('@').next()?.rsplit_once(":v")?;
         let version = Version::of_talos(tag).filter(|version| version.to_string() == tag)?;
         let schematic = match repository.strip_prefix(FACTORY) {

@@ -17,7 +17,7 @@ const IMAGE_LIFE: Duration = Duration::from_secs(3600);
 impl World {
     /// Removes the unused images that are old enough (`controllers/cri/image_gc.go`), after they have
     /// aged by this much more.
-    pub fn collect_images(&mut self, index: usize, age: Duration) {
+    pub(crate) fn collect_images(&mut self, index: usize, age: Duration) {
         let machine = &mut self.machines[index];
         let Some(boot) = &mut machine.boot else {
             return;
@@ -37,7 +37,7 @@ impl World {
         boot.expiries.retain(|_, expiry| *expiry > self.now);
     }
 
-    pub fn pull(&mut self, index: usize, store: Store, image: &str) -> Result<(), Refusal> {
+    pub(crate) fn pull(&mut self, index: usize, store: Store, image: &str) -> Result<(), Refusal> {
         if store != Store::System && !self.boot(index)?.cri {
             let why = "error connecting to containerd: dial unix /run/containerd/containerd.sock";
             return Err(Refusal::new(Code::Unavailable, why));
@@ -74,7 +74,7 @@ impl World {
 
     /// `LifecycleService/Upgrade` (`internal/app/lifecycle`): it pulls nothing, asks neither etcd
     /// nor Kubernetes, and goes on when its client is gone. Returns the number of the run.
-    pub fn start_installer(
+    pub(crate) fn start_installer(
         &mut self,
         index: usize,
         store: Store,
@@ -214,7 +214,7 @@ impl World {
     }
 
     /// Makes the other slot the default, whichever runs, and reboots.
-    pub fn rollback(&mut self, index: usize) -> Result<(), Refusal> {
+    pub(crate) fn rollback(&mut self, index: usize) -> Result<(), Refusal> {
         let disk = &mut self.machines[index].disk;
         let other = 1 - disk.default;
         if disk.slots[other].is_none() {

@@ -12,7 +12,7 @@ use super::images::{Store, System};
 use super::record::{Defect, Point};
 
 /// A machine.
-pub struct Machine {
+pub(crate) struct Machine {
     pub name: String,
     pub address: Ipv4Addr,
     /// What it boots when nothing is installed.
@@ -45,7 +45,7 @@ pub struct Machine {
 
 /// What outlasts a boot.
 #[derive(Default)]
-pub struct SystemDisk {
+pub(crate) struct SystemDisk {
     /// The device; none if nothing is installed.
     pub device: Option<&'static str>,
     pub slots: [Option<System>; 2],
@@ -66,7 +66,7 @@ pub struct SystemDisk {
 
 /// Whether a machine that is down comes up by itself.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Power {
+pub(crate) enum Power {
     Kexec,
     /// Through the firmware.
     Cycle,
@@ -75,7 +75,7 @@ pub enum Power {
 
 /// What is lost at a reboot.
 #[derive(Default)]
-pub struct Boot {
+pub(crate) struct Boot {
     pub stage: MachineStage,
     pub sequence: Option<Sequence>,
     /// apid is started; `api` follows as soon as there is a certificate.
@@ -116,7 +116,7 @@ pub struct Boot {
 }
 
 /// The kubelet or a static Pod.
-pub struct Process {
+pub(crate) struct Process {
     pub image: String,
     /// Counts the changes of its settings, from 1 at each boot.
     pub revision: u64,
@@ -126,7 +126,7 @@ pub struct Process {
 
 /// An API that listens.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Api {
+pub(crate) struct Api {
     /// Differs for each start.
     pub serial: u64,
     /// None in maintenance mode.
@@ -135,7 +135,7 @@ pub struct Api {
 
 /// The certificates of an API.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Trust {
+pub(crate) struct Trust {
     pub issuer: Authority,
     /// The CAs of clients, as base64 of PEM.
     pub accepted: Vec<String>,
@@ -144,7 +144,7 @@ pub struct Trust {
 
 /// The progress of Talos' own drain.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub enum Drain {
+pub(crate) enum Drain {
     #[default]
     Idle,
     Until(Duration),
@@ -152,14 +152,14 @@ pub enum Drain {
 }
 
 /// A run of the installer.
-pub struct Installer {
+pub(crate) struct Installer {
     pub image: String,
     pub output: Vec<String>,
     pub exit_code: Option<i32>,
 }
 
 /// The sequence that holds the lock.
-pub struct Sequence {
+pub(crate) struct Sequence {
     pub name: &'static str,
     pub actor: String,
     pub steps: VecDeque<Step>,
@@ -169,7 +169,7 @@ pub struct Sequence {
 
 /// A phase of a sequence.
 #[derive(Clone)]
-pub enum Step {
+pub(crate) enum Step {
     Pass(Point),
     AwaitConfiguration,
     InstallFirst,
@@ -187,14 +187,14 @@ pub enum Step {
 
 /// What a reset wipes.
 #[derive(Clone, Copy, Default)]
-pub struct Wipe {
+pub(crate) struct Wipe {
     pub state: bool,
     pub ephemeral: bool,
     pub whole_disk: bool,
 }
 
 /// An event, with the id of the call that caused it.
-pub struct Event {
+pub(crate) struct Event {
     pub actor: String,
     pub at: Duration,
     pub happening: Happening,
@@ -202,7 +202,7 @@ pub struct Event {
 
 /// The content of an event. `true` is START.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Happening {
+pub(crate) enum Happening {
     Sequence(&'static str, SequenceAction, Option<(ErrorCode, String)>),
     Phase(&'static str, bool),
     Task(&'static str, bool),
@@ -212,7 +212,7 @@ pub enum Happening {
 
 /// What a kubelet and Talos write about a Node.
 #[derive(Clone, PartialEq, Eq)]
-pub struct NodeReport {
+pub(crate) struct NodeReport {
     pub name: String,
     /// The status of the condition Ready, if there is a network.
     pub ready: &'static str,
@@ -228,14 +228,14 @@ pub struct NodeReport {
 }
 
 impl NodeReport {
-    pub fn is_ready(&self) -> bool {
+    pub(crate) fn is_ready(&self) -> bool {
         self.ready == "True" && self.has_network
     }
 }
 
 /// A component of the control plane.
 #[derive(Clone, PartialEq, Eq)]
-pub struct StaticPod {
+pub(crate) struct StaticPod {
     pub component: &'static str,
     pub image: String,
     pub command: Vec<String>,
@@ -245,7 +245,7 @@ pub struct StaticPod {
 }
 
 impl Machine {
-    pub fn new(name: String, address: Ipv4Addr, media: System) -> Self {
+    pub(crate) fn new(name: String, address: Ipv4Addr, media: System) -> Self {
         Self {
             name,
             address,
@@ -269,29 +269,29 @@ impl Machine {
         }
     }
 
-    pub fn api(&self) -> Option<&Api> {
+    pub(crate) fn api(&self) -> Option<&Api> {
         self.boot.as_ref()?.api.as_ref()
     }
 
     /// Whether its configuration has left it without its address.
-    pub fn is_cut_off(&self) -> bool {
+    pub(crate) fn is_cut_off(&self) -> bool {
         self.boot.as_ref().is_some_and(|boot| boot.is_cut_off)
     }
 
     /// The kernel arguments that an installer adds to those of its image, if it is given them.
-    pub fn extra_kernel_arguments(&self, configuration: &Configuration) -> Vec<String> {
+    pub(crate) fn extra_kernel_arguments(&self, configuration: &Configuration) -> Vec<String> {
         let install = &configuration.machine()["install"];
         let arguments = items(&install["extraKernelArgs"]).iter();
         let arguments = arguments.filter(|_| self.has_grub && install["grubUseUKICmdline"] != true);
         arguments.map(|it| text(it).to_owned()).collect()
     }
 
-    pub fn active(&self) -> Option<&Arc<Configuration>> {
+    pub(crate) fn active(&self) -> Option<&Arc<Configuration>> {
         self.boot.as_ref()?.active.as_ref()
     }
 
     /// Host name and domain. Without a name in the configuration, it is made of the address.
-    pub fn hostname(&self) -> (String, String) {
+    pub(crate) fn hostname(&self) -> (String, String) {
         let configuration = self.active().or(self.disk.configuration.as_ref());
         let name = configuration.and_then(|it| it.hostname()).map_or_else(
             || format!("talos-{}", self.address).replace('.', "-"),
@@ -302,7 +302,7 @@ impl Machine {
     }
 
     /// In the order of `COMPONENTS`; none on a worker.
-    pub fn static_pods(&self) -> Vec<StaticPod> {
+    pub(crate) fn static_pods(&self) -> Vec<StaticPod> {
         let Some((boot, configuration)) = self.boot.as_ref().zip(self.active()) else {
             return Vec::new();
         };
@@ -317,12 +317,12 @@ impl Machine {
         .collect()
     }
 
-    pub fn has(&self, defect: &Defect) -> bool {
+    pub(crate) fn has(&self, defect: &Defect) -> bool {
         self.defects.iter().any(|(it, _)| it == defect)
     }
 
     /// As [`Self::has`], and uses up a defect that strikes once.
-    pub fn suffers(&mut self, defect: &Defect) -> bool {
+    pub(crate) fn suffers(&mut self, defect: &Defect) -> bool {
         let found = self.defects.iter().position(|(it, _)| it == defect);
         if let Some(index) = found.filter(|&index| self.defects[index].1) {
             self.defects.remove(index);
@@ -331,13 +331,13 @@ impl Machine {
     }
 
     /// The defect that keeps an image from being pulled.
-    pub fn missing(&self, image: &str) -> Option<&Defect> {
+    pub(crate) fn missing(&self, image: &str) -> Option<&Defect> {
         let mut defects = self.defects.iter().map(|(defect, _)| defect);
         defects.find(|defect| matches!(defect, Defect::ImageMissing(part) if image.contains(part)))
     }
 
     /// Whether it must stay at a place that it has come to.
-    pub fn is_held(&mut self, point: &Point) -> bool {
+    pub(crate) fn is_held(&mut self, point: &Point) -> bool {
         let mut held = false;
         for (_, reached) in self.holds.iter_mut().filter(|(it, _)| it == point) {
             (*reached, held) = (true, true);
@@ -346,7 +346,7 @@ impl Machine {
     }
 
     /// Adds a line to the kernel's log.
-    pub fn log(&mut self, line: impl Into<String>) {
+    pub(crate) fn log(&mut self, line: impl Into<String>) {
         if let Some(boot) = &mut self.boot {
             boot.log.push(line.into());
         }

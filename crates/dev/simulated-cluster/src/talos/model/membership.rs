@@ -26,14 +26,14 @@ fn no_client() -> Refusal {
 
 impl World {
     /// The cluster of which a machine has data, and its member there unless that was removed.
-    pub fn membership(&self, index: usize) -> Option<(&Cluster, Option<&Member>)> {
+    pub(crate) fn membership(&self, index: usize) -> Option<(&Cluster, Option<&Member>)> {
         let (cluster, member) = self.machines[index].disk.etcd?;
         let cluster = self.clusters.iter().find(|it| it.id == cluster)?;
         Some((cluster, cluster.member(member)))
     }
 
     /// The member that runs on a machine.
-    pub fn local_member(&self, index: usize) -> Result<(&Cluster, &Member), Refusal> {
+    pub(crate) fn local_member(&self, index: usize) -> Result<(&Cluster, &Member), Refusal> {
         match self.membership(index) {
             Some((cluster, Some(member))) if member.up => Ok((cluster, member)),
             _ => Err(no_client()),
@@ -41,7 +41,7 @@ impl World {
     }
 
     /// The cluster of the local member, for a request that needs a voter with a leader.
-    pub fn local_quorum(&self, index: usize) -> Result<&Cluster, Refusal> {
+    pub(crate) fn local_quorum(&self, index: usize) -> Result<&Cluster, Refusal> {
         let (cluster, member) = self.local_member(index)?;
         if member.learner {
             return Err(Refusal::plain("etcdserver: rpc not supported for learner"));
@@ -50,7 +50,7 @@ impl World {
     }
 
     /// The cluster that a machine finds at any control plane.
-    pub fn any_quorum(&self, index: usize) -> Result<usize, Refusal> {
+    pub(crate) fn any_quorum(&self, index: usize) -> Result<usize, Refusal> {
         let machine = &self.machines[index];
         let authority = machine.active().map(|it| it.etcd_authority());
         let own = machine.disk.etcd.map(|(cluster, _)| cluster);
@@ -96,7 +96,7 @@ impl World {
     ///
     /// `BootstrapEtcd` only starts the service, which then restores the snapshot: if that fails, the
     /// call has succeeded, and the service has failed.
-    pub fn bootstrap(
+    pub(crate) fn bootstrap(
         &mut self,
         index: usize,
         recover: bool,
@@ -129,7 +129,7 @@ impl World {
             return Ok(());
         };
         let hash = snapshot.filter(|_| recover).map(Sha256::digest);
-        let hash = hash.map(|hash| hash.iter().map(|it| format!("{it:02x}")).collect());
+        let hash = hash.map(hex::encode);
         self.history.restored.extend(hash);
         self.history.clusters += 1;
         let authority = configuration.etcd_authority().to_owned();
@@ -215,7 +215,7 @@ impl World {
     }
 
     /// Removes the member, stops it and deletes its data. It joins again at the next boot.
-    pub fn leave_etcd(&mut self, index: usize) -> Result<(), Refusal> {
+    pub(crate) fn leave_etcd(&mut self, index: usize) -> Result<(), Refusal> {
         let found = self.any_quorum(index)?;
         let id = self.local_member(index)?.1.id;
         self.clusters[found].remove(id).map_err(|why| {
@@ -229,7 +229,7 @@ impl World {
     }
 
     /// The machine keeps its data, with which its etcd fails until EPHEMERAL is wiped.
-    pub fn remove_member(&mut self, index: usize, id: u64) -> Result<(), Refusal> {
+    pub(crate) fn remove_member(&mut self, index: usize, id: u64) -> Result<(), Refusal> {
         let found = self.any_quorum(index)?;
         let cluster = &mut self.clusters[found];
         let code = cluster.member(id).map_or(Code::NotFound, |_| Code::Unknown);
@@ -238,7 +238,7 @@ impl World {
     }
 
     /// Returns the new leader, which is the first other member; nothing if this one did not lead.
-    pub fn forfeit_leadership(&mut self, index: usize) -> Result<String, Refusal> {
+    pub(crate) fn forfeit_leadership(&mut self, index: usize) -> Result<String, Refusal> {
         let found = self.any_quorum(index)?;
         let id = self.local_member(index)?.1.id;
         let cluster = &mut self.clusters[found];
@@ -274,7 +274,7 @@ impl World {
     }
 
     /// As etcd's, it is a multiple of 512 bytes and their SHA-256; but it is no database.
-    pub fn snapshot(&self, index: usize) -> Result<Vec<u8>, Refusal> {
+    pub(crate) fn snapshot(&self, index: usize) -> Result<Vec<u8>, Refusal> {
         let (cluster, _) = self.local_member(index)?;
         let mut snapshot = [SNAPSHOT_HEAD, &cluster.content.to_be_bytes()].concat();
         snapshot.resize(SNAPSHOT_SIZE, 0);

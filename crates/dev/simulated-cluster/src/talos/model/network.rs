@@ -77,7 +77,7 @@ fn alias(
 }
 
 /// Whether a machine with this configuration answers at its address. Adds Talos' messages to `log`.
-pub fn has_address(
+pub(super) fn has_address(
     configuration: &Configuration,
     address: Ipv4Addr,
     log: &mut Vec<String>,

@@ -4,13 +4,13 @@ use tonic::Code;
 
 /// A gRPC status other than OK.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refusal {
+pub(crate) struct Refusal {
     pub code: Code,
     pub message: String,
 }
 
 impl Refusal {
-    pub fn new(code: Code, message: impl Into<String>) -> Self {
+    pub(crate) fn new(code: Code, message: impl Into<String>) -> Self {
         Self {
             code,
             message: message.into(),
@@ -18,29 +18,29 @@ impl Refusal {
     }
 
     /// A Go error without a status, which gRPC sends as `Unknown`.
-    pub fn plain(message: impl Into<String>) -> Self {
+    pub(crate) fn plain(message: impl Into<String>) -> Self {
         Self::new(Code::Unknown, message)
     }
 
-    pub fn invalid(message: impl Into<String>) -> Self {
+    pub(crate) fn invalid(message: impl Into<String>) -> Self {
         Self::new(Code::InvalidArgument, message)
     }
 
-    pub fn precondition(message: impl Into<String>) -> Self {
+    pub(crate) fn precondition(message: impl Into<String>) -> Self {
         Self::new(Code::FailedPrecondition, message)
     }
 
-    pub fn not_authorized() -> Self {
+    pub(crate) fn not_authorized() -> Self {
         Self::new(Code::PermissionDenied, "not authorized")
     }
 
     /// The node went down during the call.
-    pub fn gone() -> Self {
+    pub(crate) fn gone() -> Self {
         Self::new(Code::Unavailable, "error reading from server: EOF")
     }
 
     /// The same, with the words of a caller before it.
-    pub fn within(self, what: &str) -> Self {
+    pub(crate) fn within(self, what: &str) -> Self {
         Self::new(self.code, format!("{what}: {}", self.message))
     }
 }

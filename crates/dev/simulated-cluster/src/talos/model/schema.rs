@@ -104,7 +104,7 @@ const KEYS: [(&str, &str); 14] = [
 ];
 
 /// Whether this version can read a configuration at all.
-pub fn decode(configuration: &Configuration, talos: Version) -> Result<(), String> {
+pub(super) fn decode(configuration: &Configuration, talos: Version) -> Result<(), String> {
     let mut seen = Vec::new();
     for document in &configuration.documents {
         let (kind, name) = (text(&document["kind"]), text(&document["name"]));

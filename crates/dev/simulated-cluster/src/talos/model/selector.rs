@@ -6,7 +6,7 @@ use cel::{Context, Program};
 use serde_json::Value;
 
 /// Whether a text matches a pattern in which only `*` is special.
-pub fn glob(pattern: &str, text: &str) -> bool {
+pub(super) fn glob(pattern: &str, text: &str) -> bool {
     let Some((start, pattern)) = pattern.split_once('*') else {
         return pattern == text;
     };
@@ -18,7 +18,7 @@ pub fn glob(pattern: &str, text: &str) -> bool {
 }
 
 /// Evaluates an expression about one `disk` or `link`.
-pub fn evaluate(expression: &str, name: &str, subject: &Value) -> Result<bool, String> {
+pub(super) fn evaluate(expression: &str, name: &str, subject: &Value) -> Result<bool, String> {
     let mut context = Context::default();
     context
         .add_variable(name, subject)
@@ -42,7 +42,7 @@ pub fn evaluate(expression: &str, name: &str, subject: &Value) -> Result<bool, S
 }
 
 /// The expression for `machine.install.diskSelector` (`DiskMatchExpression`).
-pub fn disk_expression(selector: &serde_json::Map<String, Value>) -> Result<String, String> {
+pub(super) fn disk_expression(selector: &serde_json::Map<String, Value>) -> Result<String, String> {
     let mut terms = Vec::new();
     for (key, value) in selector {
         let text = value

@@ -53,7 +53,7 @@ fn stopping(before: Vec<Step>, after: Vec<Step>, power: Power) -> Vec<Step> {
 
 impl World {
     /// Returns the actor id, as all calls here do.
-    pub fn reboot(&mut self, index: usize, mode: RebootMode) -> String {
+    pub(crate) fn reboot(&mut self, index: usize, mode: RebootMode) -> String {
         let steps = match mode {
             RebootMode::Force if self.machines[index].system.version.minor >= 12 => {
                 vec![Step::Pass(Point::Stopping), Step::End(Power::Cycle)]
@@ -70,7 +70,7 @@ impl World {
         self.begin(index, "reboot", "", steps);
     }
 
-    pub fn shutdown(&mut self, index: usize, force: bool) -> String {
+    pub(crate) fn shutdown(&mut self, index: usize, force: bool) -> String {
         let before = if force { vec![] } else { vec![Step::Drain] };
         let (actor, steps) = (self.uuid(), stopping(before, vec![], Power::Off));
         self.begin(index, "shutdown", &actor, steps);
@@ -78,7 +78,7 @@ impl World {
     }
 
     /// The old upgrade, which does everything by itself.
-    pub fn upgrade(
+    pub(crate) fn upgrade(
         &mut self,
         index: usize,
         image: &str,
@@ -106,7 +106,13 @@ impl World {
         Ok(self.request(index, "upgrade", &["boot"], steps))
     }
 
-    pub fn reset(&mut self, index: usize, graceful: bool, reboot: bool, wipe: Wipe) -> String {
+    pub(crate) fn reset(
+        &mut self,
+        index: usize,
+        graceful: bool,
+        reboot: bool,
+        wipe: Wipe,
+    ) -> String {
         let machine = &mut self.machines[index];
         let mute = machine.suffers(&Defect::ResetNeverAnswers);
         let mut before = Vec::new();

@@ -9,7 +9,7 @@ use super::record::{Defect, EtcdState, NodeState};
 use super::world::World;
 
 /// A service of Talos.
-pub struct Service {
+pub(crate) struct Service {
     pub id: &'static str,
     pub state: &'static str,
     /// None while it is unknown.
@@ -18,7 +18,7 @@ pub struct Service {
 }
 
 /// As in the resource MachineStatus.
-pub fn stage_name(stage: MachineStage) -> &'static str {
+pub(crate) fn stage_name(stage: MachineStage) -> &'static str {
     match stage {
         MachineStage::Unknown => "unknown",
         MachineStage::Booting => "booting",
@@ -41,7 +41,7 @@ const PREPARING: Condition = ("Preparing", None, "Running pre state");
 
 impl World {
     /// In the order of their names.
-    pub fn services(&self, index: usize) -> Vec<Service> {
+    pub(crate) fn services(&self, index: usize) -> Vec<Service> {
         let machine = &self.machines[index];
         let Some(boot) = &machine.boot else {
             return Vec::new();
@@ -114,7 +114,7 @@ impl World {
     }
 
     /// Names and reasons, as `controllers/runtime/machine_status.go` asks for them in each stage.
-    pub fn unmet(&self, index: usize) -> Vec<(&'static str, String)> {
+    pub(crate) fn unmet(&self, index: usize) -> Vec<(&'static str, String)> {
         let machine = &self.machines[index];
         let mut unmet = Vec::new();
         let Some(boot) = &machine.boot else {
@@ -153,7 +153,7 @@ impl World {
     }
 
     /// Whether the API server of a machine answers. It asks only the member of etcd beside it.
-    pub fn serves_kubernetes(&self, index: usize) -> bool {
+    pub(crate) fn serves_kubernetes(&self, index: usize) -> bool {
         let boot = self.machines[index].boot.as_ref();
         let server = boot.and_then(|boot| boot.static_pods.first());
         server.is_some_and(|server| server.starting == 0)
@@ -163,7 +163,7 @@ impl World {
     }
 
     /// What the Node of a machine is to say; none if there is no news of it.
-    pub fn node_report(&self, index: usize) -> Option<NodeReport> {
+    pub(crate) fn node_report(&self, index: usize) -> Option<NodeReport> {
         let machine = &self.machines[index];
         let token = self.clusters.first().map(|cluster| cluster.token.as_str());
         let runs = machine.boot.as_ref().and_then(|boot| {
@@ -216,7 +216,7 @@ impl World {
         })
     }
 
-    pub fn node_state(&self, index: usize) -> NodeState {
+    pub(crate) fn node_state(&self, index: usize) -> NodeState {
         let machine = &self.machines[index];
         let (disk, stage) = (&machine.disk, self.stage(index));
         NodeState {
@@ -242,7 +242,7 @@ impl World {
         }
     }
 
-    pub fn etcd_state(&self) -> EtcdState {
+    pub(crate) fn etcd_state(&self) -> EtcdState {
         let Some(cluster) = self.clusters.first() else {
             return EtcdState::default();
         };

@@ -54,7 +54,7 @@ const IMMEDIATE_FEATURES: &str =
     "kubernetesTalosAPIAccess kubePrism hostDNS imageCache nodeAddressSortAlgorithm";
 
 /// The checks that are made of every configuration, also of the one on the disk at a boot.
-pub fn validate(configuration: &Configuration, talos: Version) -> Result<(), String> {
+pub(super) fn validate(configuration: &Configuration, talos: Version) -> Result<(), String> {
     schema::decode(configuration, talos)?;
     let mut problems = Vec::new();
     if configuration.machine().is_null() {
@@ -72,7 +72,7 @@ pub fn validate(configuration: &Configuration, talos: Version) -> Result<(), Str
 
 /// The further checks of a configuration that is applied. `empty` is a machine without Talos on
 /// its disk.
-pub fn validate_applied(
+pub(super) fn validate_applied(
     configuration: &Configuration,
     talos: Version,
     empty: Option<Ipv4Addr>,
@@ -183,7 +183,7 @@ fn conflicts(configuration: &Configuration) -> Vec<String> {
 
 /// The disk that a configuration is to be installed on; none if it names a path that is not there,
 /// which only the installer notices.
-pub fn install_disk(
+pub(super) fn install_disk(
     configuration: &Configuration,
     address: Ipv4Addr,
 ) -> Result<Option<&'static str>, String> {
@@ -227,7 +227,7 @@ pub fn install_disk(
 
 /// The settings in which two configurations differ and that take a reboot up to 1.13. Documents
 /// other than the main one never do.
-pub fn needing_reboot(old: &Configuration, new: &Configuration) -> Vec<String> {
+pub(super) fn needing_reboot(old: &Configuration, new: &Configuration) -> Vec<String> {
     let (old, new) = (old.machine(), new.machine());
     let mut paths = differing(old, new, ".machine", IMMEDIATE);
     paths.extend(differing(

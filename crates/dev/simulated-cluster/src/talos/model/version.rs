@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 /// Version 1.`minor`.`patch` of Talos or of Kubernetes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Version {
+pub(crate) struct Version {
     pub minor: u32,
     pub patch: u32,
 }
@@ -15,7 +15,7 @@ const RELEASES: [(u32, u32); 5] = [(10, 9), (11, 6), (12, 7), (13, 9), (14, 1)];
 
 impl Version {
     /// From `1.13.9` or `v1.13.9`; a suffix such as `-fat` is ignored.
-    pub fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let core = text.strip_prefix('v').unwrap_or(text).split('-').next()?;
         let (minor, patch) = core.strip_prefix("1.")?.split_once('.')?;
         Some(Self {
@@ -25,7 +25,7 @@ impl Version {
     }
 
     /// A modelled version of Talos, with or without its patch.
-    pub fn of_talos(text: &str) -> Option<Self> {
+    pub(crate) fn of_talos(text: &str) -> Option<Self> {
         let bare = text.strip_prefix('v').unwrap_or(text);
         let whole = Self::parse(text);
         RELEASES.iter().find_map(|&(minor, patch)| match whole {
@@ -35,22 +35,22 @@ impl Version {
     }
 
     /// From the tag of an image.
-    pub fn of_image(image: &str) -> Option<Self> {
+    pub(crate) fn of_image(image: &str) -> Option<Self> {
         Self::parse(image.split('@').next()?.rsplit_once(":v")?.1)
     }
 
     /// With the `v`.
-    pub fn tag(self) -> String {
+    pub(crate) fn tag(self) -> String {
         format!("v{self}")
     }
 
     /// The minor versions of Kubernetes that this Talos supports.
-    pub fn kubernetes_minors(self) -> RangeInclusive<u32> {
+    pub(crate) fn kubernetes_minors(self) -> RangeInclusive<u32> {
         self.minor + 18..=self.minor + 23
     }
 
     /// Whether this Talos supports a Kubernetes.
-    pub fn supports(self, kubernetes: Self) -> Result<(), String> {
+    pub(crate) fn supports(self, kubernetes: Self) -> Result<(), String> {
         let minors = self.kubernetes_minors();
         let too = match kubernetes.minor {
             minor if minor < *minors.start() => "old",
@@ -63,7 +63,7 @@ impl Version {
     }
 
     /// Whether the installer of this Talos works on a host: two minors up, or one down.
-    pub fn installs_over(self, host: Self) -> Result<(), String> {
+    pub(crate) fn installs_over(self, host: Self) -> Result<(), String> {
         let too = match host.minor {
             minor if minor + 2 < self.minor => "old to upgrade",
             minor if minor >= self.minor + 2 => "new to downgrade",
@@ -73,7 +73,7 @@ impl Version {
     }
 
     /// The minor version of the etcd that this Talos brings.
-    pub fn etcd_minor(self) -> u32 {
+    pub(crate) fn etcd_minor(self) -> u32 {
         match self.minor {
             ..=10 => 5,
             11..=13 => 6,

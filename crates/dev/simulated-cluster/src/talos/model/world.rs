@@ -13,7 +13,7 @@ use super::record::{History, Violation};
 use super::refusal::Refusal;
 
 /// Everything that is simulated. Machines are known by their index.
-pub struct World {
+pub(crate) struct World {
     pub machines: Vec<Machine>,
     /// The oldest first; it is the one behind the Kubernetes API.
     pub clusters: Vec<Cluster>,
@@ -34,7 +34,7 @@ pub struct World {
 }
 
 impl World {
-    pub fn new(
+    pub(crate) fn new(
         machines: Vec<Machine>,
         registry: Registry,
         drain_time: Duration,
@@ -57,7 +57,7 @@ impl World {
     }
 
     /// Moves each machine on by one step; false if none could move.
-    pub fn tick(&mut self) -> bool {
+    pub(crate) fn tick(&mut self) -> bool {
         let mut moved = false;
         for index in 0..self.machines.len() {
             moved |= self.power_up(index)
@@ -73,7 +73,7 @@ impl World {
     }
 
     /// The next time at which something happens by itself.
-    pub fn next_deadline(&self) -> Option<Duration> {
+    pub(crate) fn next_deadline(&self) -> Option<Duration> {
         let boots = self.machines.iter().filter_map(|it| it.boot.as_ref());
         let deadlines = boots.flat_map(|boot| {
             let drain = match boot.drain {
@@ -86,7 +86,7 @@ impl World {
     }
 
     /// Draws the consequences of a change: leaders, the holder of the VIP, events about the status.
-    pub fn settle(&mut self) {
+    pub(crate) fn settle(&mut self) {
         self.elect();
         for index in 0..self.machines.len() {
             let status = Happening::Status(self.stage(index), self.unmet(index));
@@ -99,13 +99,13 @@ impl World {
         }
     }
 
-    pub fn stage(&self, index: usize) -> MachineStage {
+    pub(crate) fn stage(&self, index: usize) -> MachineStage {
         let boot = self.machines[index].boot.as_ref();
         boot.map_or(MachineStage::Unknown, |boot| boot.stage)
     }
 
     /// The boot of a machine that is called.
-    pub fn boot(&mut self, index: usize) -> Result<&mut Boot, Refusal> {
+    pub(crate) fn boot(&mut self, index: usize) -> Result<&mut Boot, Refusal> {
         self.machines[index].boot.as_mut().ok_or_else(Refusal::gone)
     }
 

@@ -16,10 +16,10 @@ type Objects = BTreeMap<String, Value>;
 const OLDEST: u32 = 27;
 
 /// The first version of kubectl with kustomize 5.8, which is the reference.
-pub const NEWEST: u32 = 36;
+pub(super) const NEWEST: u32 = 36;
 
 /// The minor version of the installed kubectl; none if it is missing or too old.
-pub fn kubectl_minor() -> Option<u32> {
+pub(super) fn kubectl_minor() -> Option<u32> {
     let version = Command::new("kubectl")
         .args(["version", "--client", "--output=json"])
         .output();
@@ -52,7 +52,7 @@ fn kubectl(folder: &Path) -> Result<Vec<Object>, String> {
 }
 
 /// The objects in a text of YAML.
-pub fn read(yaml: Vec<u8>) -> Vec<Object> {
+pub(super) fn read(yaml: Vec<u8>) -> Vec<Object> {
     let read = Repository::from_files([RawFile {
         path: "output.yaml".into(),
         content: Ok(yaml),
@@ -68,7 +68,7 @@ pub fn read(yaml: Vec<u8>) -> Vec<Object> {
         .collect()
 }
 
-pub fn by_name(objects: impl IntoIterator<Item = Object>) -> Objects {
+pub(super) fn by_name(objects: impl IntoIterator<Item = Object>) -> Objects {
     let mut named = Objects::new();
     for object in objects {
         let name = format!("{} {}", object.api_version(), object.display_name());
@@ -91,7 +91,7 @@ fn is_ordered(repository: &Repository, folder: &str) -> bool {
 
 /// Compares all kustomizations below a folder. Returns the equal ones, and those that kubectl cannot build. Any
 /// difference is a failure.
-pub fn compare(root: &Path) -> (Vec<String>, Vec<String>) {
+pub(super) fn compare(root: &Path) -> (Vec<String>, Vec<String>) {
     let repository = disk::load(root).expect("the folder is there");
     let (mut equal, mut unbuildable) = (Vec::new(), Vec::new());
     let mut differences = String::new();

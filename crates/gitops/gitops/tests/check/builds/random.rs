@@ -6,11 +6,11 @@ use proptest::sample::{select, subsequence};
 use serde_json::{Map, Value, json};
 
 /// Paths and texts of files.
-pub type Tree = Vec<(&'static str, Text)>;
+pub(super) type Tree = Vec<(&'static str, Text)>;
 
 /// Prints the text as it is.
 #[derive(Clone)]
-pub struct Text(String);
+pub(super) struct Text(String);
 
 impl std::fmt::Debug for Text {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -25,7 +25,7 @@ impl AsRef<[u8]> for Text {
 }
 
 /// The files of two kustomizations.
-pub fn tree() -> impl Strategy<Value = Tree> {
+pub(super) fn tree() -> impl Strategy<Value = Tree> {
     let objects = subsequence(KINDS.to_vec(), 1..=KINDS.len()).prop_flat_map(objects);
     let parts = (objects, features(), features());
     parts.prop_map(|(objects, base, top)| {

@@ -39,7 +39,7 @@ fn all_others(number: usize, count: usize) -> String {
 const COMPONENT: &str = "kind: Component\napiVersion: kustomize.config.k8s.io/v1alpha1\n";
 
 /// Mistakes.
-pub fn malformed() -> Vec<Case> {
+pub(super) fn malformed() -> Vec<Case> {
     let out = (
         "FLX021 kustomization.yaml:2",
         "../../etc/passwd leads out of the repository",
@@ -120,7 +120,7 @@ pub fn malformed() -> Vec<Case> {
 }
 
 /// Inputs that nobody writes by mistake.
-pub fn bombs() -> Vec<Case> {
+pub(super) fn bombs() -> Vec<Case> {
     let many = |count: usize| -> String {
         let one = |number| CONFIG_MAP.replace("name: a", &format!("name: a{number}"));
         (0..count)
@@ -293,7 +293,7 @@ pub fn bombs() -> Vec<Case> {
 }
 
 /// The same with generators.
-pub fn generators() -> Vec<Case> {
+pub(super) fn generators() -> Vec<Case> {
     vec![
         numbered(
             "generators that read a large file again and again",

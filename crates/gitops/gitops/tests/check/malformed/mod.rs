@@ -22,7 +22,7 @@ const DEADLINE: Duration = Duration::from_secs(300);
 const MAX_MEMORY: u64 = 2 << 30;
 
 /// A repository with a mistake.
-pub struct Case {
+pub(crate) struct Case {
     /// The mistake.
     pub name: &'static str,
     /// Its files.
@@ -35,7 +35,7 @@ pub struct Case {
 
 impl Case {
     /// A repository with one file, `a.yaml`.
-    pub fn file(
+    pub(crate) fn file(
         name: &'static str,
         text: impl Into<Vec<u8>>,
         expected: (&'static str, &'static str),
@@ -50,7 +50,7 @@ impl Case {
 
     /// The same, found at any line.
     #[must_use]
-    pub fn anywhere(self) -> Self {
+    pub(crate) fn anywhere(self) -> Self {
         Self {
             is_anywhere: true,
             ..self
@@ -58,7 +58,7 @@ impl Case {
     }
 
     /// A repository with several files.
-    pub fn files<P: Into<String>, T: Into<String>>(
+    pub(crate) fn files<P: Into<String>, T: Into<String>>(
         name: &'static str,
         files: impl IntoIterator<Item = (P, T)>,
         expected: (&'static str, &'static str),
@@ -76,14 +76,14 @@ impl Case {
 
     /// The same, with another file.
     #[must_use]
-    pub fn with_file(mut self, path: &str, text: String) -> Self {
+    pub(crate) fn with_file(mut self, path: &str, text: String) -> Self {
         self.files.push((path.to_owned(), text.into_bytes()));
         self
     }
 
     /// The same, with a kustomization at the root.
     #[must_use]
-    pub fn used_by(self, kustomization: &str) -> Self {
+    pub(crate) fn used_by(self, kustomization: &str) -> Self {
         self.with_file("kustomization.yaml", kustomization.to_owned())
     }
 
@@ -105,7 +105,7 @@ impl Case {
 }
 
 /// `RULE file:line message`, for each finding of the whole check.
-pub fn findings(repository: &Repository) -> BTreeSet<String> {
+pub(crate) fn findings(repository: &Repository) -> BTreeSet<String> {
     let clusters = Clusters::of(repository);
     let report = Report::new(repository, rules::check(repository, &clusters));
     // Reports show excerpts, which must not fail.

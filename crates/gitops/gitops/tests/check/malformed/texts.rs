@@ -3,7 +3,7 @@
 use super::Case;
 
 /// Mistakes.
-pub fn malformed() -> Vec<Case> {
+pub(super) fn malformed() -> Vec<Case> {
     let utf_16 = |text: &str, big: bool| -> Vec<u8> {
         let units = text.encode_utf16();
         units
@@ -143,7 +143,7 @@ pub fn malformed() -> Vec<Case> {
 }
 
 /// Inputs that nobody writes by mistake.
-pub fn bombs() -> Vec<Case> {
+pub(super) fn bombs() -> Vec<Case> {
     let nine = |level: usize| format!("*a{level}, ").repeat(9);
     let lists = (1..40).map(|level| format!("a{level}: &a{level} [{}]\n", nine(level - 1)));
     let lists: String = std::iter::once("a0: &a0 [x, x, x, x]\n".to_owned())

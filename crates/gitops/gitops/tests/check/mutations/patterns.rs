@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use regex::Regex;
 
 /// Compiles an expression, or returns the compiled one. A clone of a `Regex` would lose its search cache.
-pub fn pattern(text: &str) -> Arc<Regex> {
+pub(super) fn pattern(text: &str) -> Arc<Regex> {
     static KNOWN: LazyLock<Mutex<HashMap<String, Arc<Regex>>>> = LazyLock::new(Mutex::default);
     let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
     let pattern = known.entry(text.to_owned());

@@ -9,7 +9,7 @@ mod secrets;
 mod workloads;
 
 /// A mutation that violates a rule.
-pub struct Mutation {
+pub(super) struct Mutation {
     /// The violated rule.
     pub rule: &'static str,
     /// Pattern for the path of the file.
@@ -66,7 +66,7 @@ const fn without_charts(
 }
 
 /// The mutations of a rule: either all need charts, or none does.
-pub fn mutations_of(rule: &str) -> Vec<&'static Mutation> {
+pub(super) fn mutations_of(rule: &str) -> Vec<&'static Mutation> {
     let all = [
         files::MUTATIONS,
         kustomizations::MUTATIONS,

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 /// Files by path.
-pub type Tree = BTreeMap<String, String>;
+pub(super) type Tree = BTreeMap<String, String>;
 
 /// A random number generator with a seed (SplitMix64).
-pub struct Random(u64);
+pub(super) struct Random(u64);
 
 impl Random {
-    pub fn new(seed: &str) -> Self {
+    pub(super) fn new(seed: &str) -> Self {
         Self(
             seed.bytes()
                 .fold(7, |state, byte| state * 31 + u64::from(byte)),
@@ -25,7 +25,7 @@ impl Random {
     }
 
     /// A number below `limit`, which is not 0.
-    pub fn below(&mut self, limit: usize) -> usize {
+    pub(super) fn below(&mut self, limit: usize) -> usize {
         usize::try_from(self.next() % limit as u64).expect("fits")
     }
 
@@ -48,7 +48,7 @@ impl Random {
 }
 
 /// A correct repository. With charts, some rules do not apply, for the objects of charts are unknown.
-pub fn correct(random: &mut Random, has_charts: bool) -> Tree {
+pub(super) fn correct(random: &mut Random, has_charts: bool) -> Tree {
     let mut taken = Vec::new();
     let apps: Vec<String> = (0..3 + random.below(2))
         .map(|_| random.name(&mut taken))

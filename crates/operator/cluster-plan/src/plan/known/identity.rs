@@ -48,7 +48,7 @@ struct Search<'a, 'n> {
 }
 
 /// Finds the Node of a machine among `nodes`.
-pub fn node_of<'n>(
+pub(crate) fn node_of<'n>(
     observed: &Observed,
     nodes: &'n [Node],
     machine: &MachineName,
@@ -73,7 +73,11 @@ pub fn node_of<'n>(
 }
 
 /// Describes the failed search for a machine's Node: the names tried, and the possible candidates.
-pub fn describe_search(observed: &Observed, nodes: &[Node], machine: &MachineName) -> String {
+pub(crate) fn describe_search(
+    observed: &Observed,
+    nodes: &[Node],
+    machine: &MachineName,
+) -> String {
     let search = Search { observed, nodes };
     let known = Known::of(
         machine.as_str(),

@@ -28,7 +28,7 @@ pub struct Order {
 /// # Errors
 /// The version change that is refused until a user allows it. A rollback
 /// must allow a downgrade itself, because a commit that allows it would end the rollback.
-pub fn decide(
+pub(crate) fn decide(
     strategy: &RolloutStrategy,
     so_far: Option<RolloutOrder>,
     members: &[MachineState],

@@ -64,7 +64,7 @@ impl Stage {
 }
 
 /// The stage of a machine in the rollout with the hash `attempt`.
-pub fn of(member: &MachineState, attempt: &str) -> Stage {
+pub(crate) fn of(member: &MachineState, attempt: &str) -> Stage {
     let annotations = &member.record;
     let is_failed = annotations.failure.iter().any(|it| it.attempt == attempt);
     let is_draining = member.is_drained_for(DrainKind::Rollout(attempt));

@@ -11,7 +11,6 @@ use tempfile::TempDir;
 use super::super::tests::{Origin, git_is_missing, open, settings};
 use super::super::{Mirrors, Settings, Submodules};
 use super::*;
-use crate::hash::hexadecimal;
 
 const LOGIN: (&str, &str) = ("x-access-token", "t0ken");
 
@@ -61,7 +60,7 @@ impl Fixture {
 
 /// Writes a pointer file into a repository and returns its object ID.
 fn write_pointer(origin: &Origin, path: &str, content: &str) -> String {
-    let object = hexadecimal(&Sha256::digest(content));
+    let object = hex::encode(Sha256::digest(content));
     let size = content.len();
     let pointer = format!("{}\noid sha256:{object}\nsize {size}\n", VERSIONS[0]);
     fs::write(origin.0.path().join(path), pointer).unwrap();

@@ -15,7 +15,7 @@ impl Nix {
     ///
     /// # Errors
     /// [`NixError::InstallerUnavailable`].
-    pub async fn installer(&self) -> Result<PathBuf, NixError> {
+    pub(crate) async fn installer(&self) -> Result<PathBuf, NixError> {
         if let Some(installed) = nico_process::find(&self.settings.installer) {
             return Ok(installed);
         }

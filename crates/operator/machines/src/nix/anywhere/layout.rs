@@ -5,12 +5,12 @@ use serde::Deserialize;
 use serde_json::Value;
 
 /// A Nix function from a NixOS system to the JSON form of its [`Layout`].
-pub const FUNCTION: &str = include_str!("layout.nix");
+pub(crate) const FUNCTION: &str = include_str!("layout.nix");
 
 /// The platform, disks and binary caches of a system. Unknown values are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub struct Layout {
+pub(crate) struct Layout {
     /// The platform that the system runs on, such as `aarch64-linux`.
     pub platform: Option<String>,
     /// The paths of the disks in the disko configuration.
@@ -33,7 +33,7 @@ pub struct Layout {
 
 /// The sizes of the partitions on a disk, as disko has them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-pub struct Sizes {
+pub(crate) struct Sizes {
     pub(crate) device: String,
     partitions: Vec<String>,
 }
@@ -58,7 +58,7 @@ impl Sizes {
 
 impl Layout {
     /// Reads the result of [`FUNCTION`].
-    pub fn read(value: &Value) -> Self {
+    pub(crate) fn read(value: &Value) -> Self {
         Self::deserialize(value).unwrap_or_default()
     }
 

@@ -7,7 +7,6 @@ use nico_ssh::{Session, quote};
 use sha2::{Digest, Sha256};
 
 use super::{HostError, run_script};
-use crate::hash::hexadecimal;
 
 /// Only root can create it. Each file is named after its content.
 const DIRECTORY: &str = "/run/nio-scripts";
@@ -46,7 +45,7 @@ pub(super) async fn run(
 fn program(directory: &str, calls: &[Call<'_>], with_text: bool) -> String {
     let (mut preparation, mut steps) = (String::new(), vec![]);
     for (index, (script, arguments)) in calls.iter().enumerate() {
-        let file = format!("{directory}/{}", hexadecimal(&Sha256::digest(script)));
+        let file = format!("{directory}/{}", hex::encode(Sha256::digest(script)));
         let start = if with_text {
             preparation += &format!(
                 "text{index}={}\n(umask 077; mkdir -p {directory} && printf %s \"$text{index}\" >{file}.$$ && mv {file}.$$ {file} || \

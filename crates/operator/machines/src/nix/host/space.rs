@@ -12,7 +12,7 @@ pub(super) const SCRIPT: &str = include_str!("space.sh");
 
 /// The result of a measurement.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Space {
+pub(crate) struct Space {
     /// The file system of each measured directory that exists and has a size limit.
     pub file_systems: BTreeMap<String, FileSystem>,
     /// Whether Nix collects garbage by itself when space runs low (`min-free`).
@@ -31,7 +31,7 @@ pub struct Space {
 
 /// A file system.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FileSystem {
+pub(crate) struct FileSystem {
     /// The bytes that root can still write.
     pub free: u64,
     /// The size in bytes.
@@ -42,7 +42,7 @@ pub struct FileSystem {
 
 /// A file that a boot loader copied from the Nix store.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct BootFile {
+pub(crate) struct BootFile {
     /// The measured directory below which the file is.
     pub directory: String,
     /// The absolute path.
@@ -55,7 +55,7 @@ pub struct BootFile {
 ///
 /// # Errors
 /// [`HostError`].
-pub async fn measure(session: &Session, directories: &[&str]) -> Result<Space, HostError> {
+pub(crate) async fn measure(session: &Session, directories: &[&str]) -> Result<Space, HostError> {
     run(session, &[&["store", ""], directories].concat()).await
 }
 
@@ -64,7 +64,7 @@ pub async fn measure(session: &Session, directories: &[&str]) -> Result<Space, H
 ///
 /// # Errors
 /// [`HostError`].
-pub async fn measure_boot(
+pub(crate) async fn measure_boot(
     session: &Session,
     directories: &[&str],
     system: Option<&StorePath>,
@@ -77,7 +77,7 @@ pub async fn measure_boot(
 ///
 /// # Errors
 /// [`HostError`].
-pub async fn remove_boot_files(session: &Session, paths: &[&str]) -> Result<(), HostError> {
+pub(crate) async fn remove_boot_files(session: &Session, paths: &[&str]) -> Result<(), HostError> {
     let (task, script) = ("remove obsolete kernels", "exec rm -f -- \"$@\"\n");
     let redactor = Redactor::default();
     run_script(session, task, script, paths, COMMAND_TIMEOUT, &redactor).await?;
@@ -92,7 +92,7 @@ async fn run(session: &Session, arguments: &[&str]) -> Result<Space, HostError> 
 
 impl Space {
     /// Parses the output of the script. Malformed lines are ignored.
-    pub fn read(stdout: &str) -> Self {
+    pub(crate) fn read(stdout: &str) -> Self {
         let mut space = Self::default();
         for line in stdout.lines() {
             space.add(&line.split('\t').collect::<Vec<_>>());

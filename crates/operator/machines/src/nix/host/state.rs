@@ -8,7 +8,7 @@ const SCRIPT_FAILED: &str = "part of the activation script failed";
 
 /// The state of a host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct HostState {
+pub(crate) struct HostState {
     /// The boot ID, which changes with every boot.
     pub boot: Option<String>,
     /// The target of the system profile, which is the system that boots next, at least once.
@@ -49,7 +49,7 @@ pub struct HostState {
 /// The host's record of an activation. It is kept until the activation is confirmed without
 /// warnings, or until the operator has reported the result.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Record {
+pub(crate) struct Record {
     /// The name of the attempt.
     pub attempt: String,
     /// The system that was being activated.
@@ -87,7 +87,7 @@ pub struct Record {
 
 /// The state of an activation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RecordState {
+pub(crate) enum RecordState {
     /// The guard is activating the system, or was killed while doing so.
     InProgress,
     /// The new system is running and waiting for a confirmation.
@@ -102,7 +102,7 @@ pub enum RecordState {
 
 /// The cause of a rollback or a failed activation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cause {
+pub(crate) enum Cause {
     /// The confirm timeout expired.
     NotConfirmed,
     /// `switch-to-configuration` failed.
@@ -155,7 +155,7 @@ impl Cause {
 
 impl Record {
     /// Describes the cause of the failure, for messages.
-    pub fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let status = self.status.unwrap_or_default();
         let cause = match self.cause {
             Some(Cause::NotConfirmed) if self.leftovers.is_some() => {
@@ -227,7 +227,7 @@ format!("do not reboot the host, because its old boot default could not be resto
     }
 
     /// Describes an activation that failed and was not rolled back.
-    pub fn describe_failure(&self) -> String {
+    pub(crate) fn describe_failure(&self) -> String {
         let system = &self.system;
         let outcome = if self.is_kept_for_etcd {
             "failed and was not rolled back, because the host has etcd data and no earlier \
@@ -243,7 +243,7 @@ format!("do not reboot the host, because its old boot default could not be resto
     }
 
     /// Returns the warning for an activation that was kept despite problems.
-    pub fn remark(&self) -> Option<String> {
+    pub(crate) fn remark(&self) -> Option<String> {
         let untried = self
             .untried
             .iter()
@@ -361,7 +361,7 @@ fn split_words(text: Option<&str>) -> Vec<String> {
 impl HostState {
     /// Returns whether the host is in the state that activating `system` with `action` produces.
     /// Without `/run/current-system`, only the profile is checked.
-    pub fn runs(&self, system: &StorePath, action: ActivationAction) -> bool {
+    pub(crate) fn runs(&self, system: &StorePath, action: ActivationAction) -> bool {
         let is_profile = self.profile.as_ref() == Some(system);
         let is_current = self.current.as_ref() == Some(system);
         match action {
@@ -373,13 +373,13 @@ impl HostState {
 
     /// Returns the system that keeps running until the next reboot, if `system` is set up for the
     /// next boot but is not running yet.
-    pub fn runs_before(&self, system: &StorePath) -> Option<&StorePath> {
+    pub(crate) fn runs_before(&self, system: &StorePath) -> Option<&StorePath> {
         let current = self.current.as_ref()?;
         (self.profile.as_ref() == Some(system) && current != system).then_some(current)
     }
 
     /// Describes the profile and the running system, for messages.
-    pub fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let shown = |path: &Option<StorePath>| {
             path.as_ref()
                 .map_or_else(|| "none".to_owned(), ToString::to_string)

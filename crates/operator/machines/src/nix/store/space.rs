@@ -59,7 +59,7 @@ struct Place {
 
 /// A full file system of the operator. It is displayed with advice.
 #[derive(Clone, Debug)]
-pub struct FullDisk {
+pub(crate) struct FullDisk {
     host: String,
     place: Place,
     collection: GarbageCollection,
@@ -117,7 +117,7 @@ impl Nix {
     /// Returns an error that names the operator's full disk if that caused `error`, the message of a
     /// local step. In that case, starts a garbage collection and blocks `work`, which identifies the
     /// inputs of the attempt.
-    pub async fn disk_full(&self, work: &str, error: &str) -> Option<NixError> {
+    pub(crate) async fn disk_full(&self, work: &str, error: &str) -> Option<NixError> {
         if !says_disk_is_full(error) {
             return None;
         }
@@ -159,7 +159,7 @@ impl Nix {
     ///
     /// # Errors
     /// [`NixError::OperatorDiskFull`] if `work` failed for lack of space, and none was freed since.
-    pub fn check_room(&self, work: &str) -> Result<(), NixError> {
+    pub(crate) fn check_room(&self, work: &str) -> Result<(), NixError> {
         let has_room = |place: &Place| {
             measure(&place.directory).is_none_or(|now| now.free >= place.space.awaited())
         };

@@ -7,14 +7,14 @@ use nico_sandbox::{Sandbox, tools};
 use super::Cluster;
 
 /// The root password that [`give_password`] sets.
-pub const PASSWORD: &str = "correct horse";
+pub(crate) const PASSWORD: &str = "correct horse";
 
 /// SHA-512 crypt of [`PASSWORD`].
 const HASH: &str = "$6$nicotest$gknt27zUiauSUJeDPV/XnAo2klzObXXKRoQhyqvLmqNxmCB7LRRONB9bu1wWxi5zBcDDmIBxzte7Mb4hEXXBn/";
 
 /// Sets a host's root password to [`PASSWORD`], and adds `options` that override the `sshd`
 /// defaults.
-pub fn give_password(disk: &Path, options: &str) {
+pub(crate) fn give_password(disk: &Path, options: &str) {
     let edit = |path: &str, change: &dyn Fn(String) -> String| {
         let path = disk.join(path);
         let text = std::fs::read_to_string(&path).unwrap();
@@ -29,19 +29,19 @@ pub fn give_password(disk: &Path, options: &str) {
 }
 
 /// A management cluster with one host, whose Machine is `m`.
-pub struct Lab {
+pub(crate) struct Lab {
     pub cluster: Cluster,
     pub sandbox: Sandbox,
 }
 
 impl Lab {
     /// Returns `None` and reports the test as skipped if sandbox hosts are unavailable.
-    pub async fn start() -> Option<Self> {
+    pub(crate) async fn start() -> Option<Self> {
         Self::start_with(|_| {}).await
     }
 
     /// Like [`Self::start`], but applies `change` to the host's disk before powering it on.
-    pub async fn start_with(change: impl FnOnce(&Path)) -> Option<Self> {
+    pub(crate) async fn start_with(change: impl FnOnce(&Path)) -> Option<Self> {
         if let Err(missing) = tools::check(&[]) {
             tools::skip(&missing.to_string());
             return None;
@@ -66,13 +66,13 @@ impl Lab {
     }
 
     /// Runs a command on the host and returns its output.
-    pub fn on_host(&self, command: &str) -> String {
+    pub(crate) fn on_host(&self, command: &str) -> String {
         let output = self.sandbox.hosts()[0].run(command).unwrap();
         String::from_utf8_lossy(&output.stdout).trim().to_owned()
     }
 
     /// Waits until a shell condition is true on the host.
-    pub fn until(&self, condition: &str) {
+    pub(crate) fn until(&self, condition: &str) {
         let script = format!(
             "i=0; until {condition}; do sleep 0.05; i=$((i+1)); [ $i -lt 1200 ] || exit 1; done"
         );
@@ -85,7 +85,7 @@ impl Lab {
 
     /// Returns the `content` file of each system that was activated on the host, in order. Creating
     /// a boot entry does not count as an activation.
-    pub fn activations(&self) -> Vec<String> {
+    pub(crate) fn activations(&self) -> Vec<String> {
         let script = "while read -r action system; do \
                       [ $action = boot ] || cat $system/content; done </var/log/switches";
         self.on_host(script)

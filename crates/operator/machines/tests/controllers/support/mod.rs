@@ -1,7 +1,7 @@
 //! Test fixtures: a management cluster, an operator task that can be killed, and a Git repository
 //! with a flake that does not need nixpkgs.
 
-pub mod lab;
+pub(crate) mod lab;
 
 use std::fmt::Debug;
 use std::future::ready;
@@ -35,7 +35,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 /// Returns whether `git` is missing, and if so reports the test as skipped.
-pub fn git_is_missing() -> bool {
+pub(crate) fn git_is_missing() -> bool {
     let missing = Command::new("git").arg("--version").output().is_err();
     if missing {
         nico_sandbox::tools::skip("this test needs git in PATH");
@@ -47,7 +47,7 @@ pub fn git_is_missing() -> bool {
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The management cluster and the operator's directory.
-pub struct Cluster {
+pub(crate) struct Cluster {
     pub client: Client,
     pub repository: Repository,
     directory: TempDir,
@@ -55,7 +55,7 @@ pub struct Cluster {
 }
 
 /// The running controllers. Dropping this value aborts them, like SIGKILL.
-pub struct Operator {
+pub(crate) struct Operator {
     /// The operator's metrics.
     pub registry: Registry,
     task: JoinHandle<()>,
@@ -63,7 +63,7 @@ pub struct Operator {
 }
 
 impl Cluster {
-    pub async fn start() -> Self {
+    pub(crate) async fn start() -> Self {
         let control_plane = ControlPlane::start().await.unwrap();
         let client = control_plane.client().await.unwrap();
         let crds: Api<CustomResourceDefinition> = Api::all(client.clone());
@@ -106,7 +106,7 @@ impl Cluster {
 
     /// Starts a cluster and an operator with an unreachable Machine `m`. Returns `None` and reports
     /// the test as skipped if `git` is missing.
-    pub async fn with_unreachable_machine() -> Option<(Self, Operator)> {
+    pub(crate) async fn with_unreachable_machine() -> Option<(Self, Operator)> {
         if git_is_missing() {
             return None;
         }
@@ -117,12 +117,12 @@ impl Cluster {
     }
 
     /// Starts the controllers with no in-memory state, like a new process.
-    pub fn operator(&self) -> Operator {
+    pub(crate) fn operator(&self) -> Operator {
         self.operator_with(|_| {})
     }
 
     /// Like [`Self::operator`], but applies `change` to the settings.
-    pub fn operator_with(&self, change: impl FnOnce(&mut Settings)) -> Operator {
+    pub(crate) fn operator_with(&self, change: impl FnOnce(&mut Settings)) -> Operator {
         let mut settings = Settings::default();
         settings.configurations.base_path = self.directory.path().to_owned();
         settings.configurations.allow_file_urls = true;
@@ -153,22 +153,22 @@ impl Cluster {
         }
     }
 
-    pub fn configurations(&self) -> Api<NixosConfiguration> {
+    pub(crate) fn configurations(&self) -> Api<NixosConfiguration> {
         Api::namespaced(self.client.clone(), "default")
     }
 
-    pub fn machines(&self) -> Api<Machine> {
+    pub(crate) fn machines(&self) -> Api<Machine> {
         Api::namespaced(self.client.clone(), "default")
     }
 
     /// Returns the number of attempt workspaces on disk.
-    pub fn attempts(&self) -> usize {
+    pub(crate) fn attempts(&self) -> usize {
         let attempts = self.directory.path().join("attempts");
         std::fs::read_dir(attempts).map_or(0, Iterator::count)
     }
 
     /// Returns a script that runs `program` with the private Nix store at `/nix`, where `--eval-store auto` looks for it.
-    pub fn with_store_at_nix(&self, program: &Path) -> PathBuf {
+    pub(crate) fn with_store_at_nix(&self, program: &Path) -> PathBuf {
         let (base, own_nix) = (
             self.base_path(),
             include_str!("../../../../../dev/sandbox/src/stack/own-nix.sh"),
@@ -187,11 +187,11 @@ impl Cluster {
     }
 
     /// Returns the operator's state directory.
-    pub fn base_path(&self) -> &Path {
+    pub(crate) fn base_path(&self) -> &Path {
         self.directory.path()
     }
 
-    pub async fn apply(&self, manifest: Value) {
+    pub(crate) async fn apply(&self, manifest: Value) {
         let manifest: kube::core::DynamicObject = serde_json::from_value(manifest).unwrap();
         let types = manifest.types.clone().unwrap();
         let gvk = kube::core::GroupVersionKind::try_from(types).unwrap();
@@ -206,7 +206,11 @@ impl Cluster {
     }
 
     /// Returns the message of a condition, followed by the stored log that belongs to it.
-    pub async fn message_with_log(&self, configuration: &NixosConfiguration, kind: &str) -> String {
+    pub(crate) async fn message_with_log(
+        &self,
+        configuration: &NixosConfiguration,
+        kind: &str,
+    ) -> String {
         let message = message(configuration, kind);
         let secrets = Api::<Secret>::default_namespaced(self.client.clone());
         let secret = secrets
@@ -217,7 +221,7 @@ impl Cluster {
         format!("{message}\n{}", stored.unwrap_or_default())
     }
 
-    pub async fn secret(&self, name: &str, key: &str, value: &str) {
+    pub(crate) async fn secret(&self, name: &str, key: &str, value: &str) {
         self.apply(json!({
             "apiVersion": "v1", "kind": "Secret",
             "metadata": {"name": name},
@@ -227,7 +231,7 @@ impl Cluster {
     }
 
     /// Creates a Machine at `address` that uses the key in the Secret `machine-key`.
-    pub async fn machine(&self, name: &str, address: &str) {
+    pub(crate) async fn machine(&self, name: &str, address: &str) {
         self.apply(json!({
             "apiVersion": "nio.homystack.com/v1alpha1", "kind": "Machine",
             "metadata": {"name": name},
@@ -237,7 +241,7 @@ impl Cluster {
     }
 
     /// Creates a Machine at an address and port, using the key in the Secret `machine-key`.
-    pub async fn machine_at(&self, name: &str, address: std::net::SocketAddr) {
+    pub(crate) async fn machine_at(&self, name: &str, address: std::net::SocketAddr) {
         self.apply(json!({
             "apiVersion": "nio.homystack.com/v1alpha1", "kind": "Machine",
             "metadata": {"name": name},
@@ -251,7 +255,7 @@ impl Cluster {
 
     /// Applies a NixosConfiguration that deploys the flake output `web` to `machine`. `change` overrides
     /// spec fields.
-    pub async fn configuration(&self, name: &str, machine: &str, change: Value) {
+    pub(crate) async fn configuration(&self, name: &str, machine: &str, change: Value) {
         let mut spec = json!({
             "gitRepo": self.repository.url(),
             "flake": "#web",
@@ -270,7 +274,7 @@ impl Cluster {
         .await;
     }
 
-    pub async fn annotate(&self, name: &str, annotation: &str, value: &str) {
+    pub(crate) async fn annotate(&self, name: &str, annotation: &str, value: &str) {
         let patch = json!({"metadata": {"annotations": {annotation: value}}});
         self.configurations()
             .patch(name, &PatchParams::default(), &Patch::Merge(patch))
@@ -279,7 +283,7 @@ impl Cluster {
     }
 
     /// Waits for a Warning with this reason whose note contains `words`.
-    pub async fn wait_for_warning(&self, reason: &str, words: &str) {
+    pub(crate) async fn wait_for_warning(&self, reason: &str, words: &str) {
         let events: Api<Event> = Api::all(self.client.clone());
         let is_wanted = |event: &Event| {
             event.type_.as_deref() == Some("Warning")
@@ -295,7 +299,7 @@ impl Cluster {
         );
     }
 
-    pub async fn delete(&self, name: &str) {
+    pub(crate) async fn delete(&self, name: &str) {
         self.configurations()
             .delete(name, &DeleteParams::default())
             .await
@@ -303,7 +307,7 @@ impl Cluster {
     }
 
     /// Waits until a Machine's `Reachable` condition has this reason, and returns the condition.
-    pub async fn wait_for_reachable(&self, name: &str, reason: &str) -> Condition {
+    pub(crate) async fn wait_for_reachable(&self, name: &str, reason: &str) -> Condition {
         let of = |machine: &Machine| {
             let status = machine.status.as_ref()?;
             condition::find(&status.conditions, REACHABLE).cloned()
@@ -313,7 +317,7 @@ impl Cluster {
     }
 
     /// Waits until a configuration's `Ready` condition has this reason at the current generation.
-    pub async fn wait_for_reason(&self, name: &str, reason: &str) -> NixosConfiguration {
+    pub(crate) async fn wait_for_reason(&self, name: &str, reason: &str) -> NixosConfiguration {
         eventually(&self.configurations(), name, |configuration| {
             let status = configuration.status.as_ref();
             let ready = status.and_then(|status| condition::find(&status.conditions, READY));
@@ -326,7 +330,7 @@ impl Cluster {
     }
 
     /// Waits until a configuration has this commit applied.
-    pub async fn wait_for_commit(&self, name: &str, commit: &str) -> NixosConfiguration {
+    pub(crate) async fn wait_for_commit(&self, name: &str, commit: &str) -> NixosConfiguration {
         eventually(&self.configurations(), name, |configuration| {
             let status = configuration.status.as_ref();
             status.is_some_and(|status| {
@@ -337,20 +341,20 @@ impl Cluster {
         .await
     }
 
-    pub async fn stop(self) {
+    pub(crate) async fn stop(self) {
         self.control_plane.shutdown().await;
     }
 }
 
 impl Operator {
     /// Aborts the operator immediately.
-    pub async fn kill(mut self) {
+    pub(crate) async fn kill(mut self) {
         self.task.abort();
         let _ = (&mut self.task).await;
     }
 
     /// Requests a graceful shutdown and waits for it.
-    pub async fn shut_down(mut self) {
+    pub(crate) async fn shut_down(mut self) {
         self.shutdown.cancel();
         (&mut self.task).await.unwrap();
     }
@@ -363,7 +367,7 @@ impl Drop for Operator {
 }
 
 /// Returns the message of the condition of type `kind`.
-pub fn message(configuration: &NixosConfiguration, kind: &str) -> String {
+pub(crate) fn message(configuration: &NixosConfiguration, kind: &str) -> String {
     let status = configuration.status.as_ref().unwrap();
     condition::find(&status.conditions, kind)
         .unwrap()
@@ -372,7 +376,7 @@ pub fn message(configuration: &NixosConfiguration, kind: &str) -> String {
 }
 
 /// Waits until an object satisfies a predicate. On timeout, panics with its last state.
-pub async fn eventually<K>(api: &Api<K>, name: &str, predicate: impl Fn(&K) -> bool) -> K
+pub(crate) async fn eventually<K>(api: &Api<K>, name: &str, predicate: impl Fn(&K) -> bool) -> K
 where
     K: Resource + Clone + Debug + DeserializeOwned,
 {
@@ -387,7 +391,7 @@ where
 }
 
 /// Waits until an object is gone.
-pub async fn wait_until_deleted<K>(api: &Api<K>, name: &str)
+pub(crate) async fn wait_until_deleted<K>(api: &Api<K>, name: &str)
 where
     K: Resource + Clone + Debug + DeserializeOwned,
 {
@@ -402,7 +406,7 @@ where
 }
 
 /// A Git repository with a flake of two systems. `web` needs the additional file `token`.
-pub struct Repository(TempDir);
+pub(crate) struct Repository(TempDir);
 
 /// A fake `switch-to-configuration`. It logs each call, waits while `/var/hold` exists, and then
 /// updates `/run/current-system` like the real one.
@@ -460,28 +464,28 @@ impl Repository {
         repository
     }
 
-    pub fn url(&self) -> String {
+    pub(crate) fn url(&self) -> String {
         format!("file://{}", self.0.path().display())
     }
 
-    pub fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         self.0.path()
     }
 
-    pub fn write(&self, path: &str, content: &str) {
+    pub(crate) fn write(&self, path: &str, content: &str) {
         let path = self.0.path().join(path);
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(path, content).unwrap();
     }
 
     /// Commits all changes and returns the commit hash.
-    pub fn commit(&self) -> String {
+    pub(crate) fn commit(&self) -> String {
         self.git(&["add", "--all"]);
         self.git(&["commit", "--quiet", "-m", "a change"]);
         self.git(&["rev-parse", "HEAD"])
     }
 
-    pub fn git(&self, arguments: &[&str]) -> String {
+    pub(crate) fn git(&self, arguments: &[&str]) -> String {
         let output = Command::new("git")
             .args(["-c", "user.name=t", "-c", "user.email=t@example.com"])
             .args(arguments)
@@ -497,7 +501,7 @@ impl Repository {
 
 /// Polls `holds`, a check of state outside the Kubernetes API. Returns whether the check became true
 /// before the timeout.
-pub async fn eventually_true(holds: impl Fn() -> bool) -> bool {
+pub(crate) async fn eventually_true(holds: impl Fn() -> bool) -> bool {
     let check = async || if holds() { Ok(()) } else { Err(()) };
     nico_testbed::within(TIMEOUT, check).await.is_ok()
 }

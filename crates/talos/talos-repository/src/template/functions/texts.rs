@@ -31,7 +31,7 @@ pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Value> {
 }
 
 fn of_one(name: &str, text: &str) -> Option<String> {
-    let checksum = |algorithm| hex(digest::digest(algorithm, text.as_bytes()).as_ref());
+    let checksum = |algorithm| hex::encode(digest::digest(algorithm, text.as_bytes()).as_ref());
     let last = || text.rsplit('/').next().unwrap_or_default();
     Some(match name {
         "upper" => text.to_uppercase(),
@@ -217,10 +217,6 @@ pub(super) fn expand(text: &str, environment: &BTreeMap<String, String>) -> Opti
         environment.get(name).cloned().unwrap_or_default()
     };
     Some(variable.replace_all(text, value).into_owned())
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// A number of results, where a negative one means all.

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::item::{Item, item};
 use crate::talos::model::{DISKS, World, mac_address, serial, system_uuid};
 
-pub fn links(world: &World, index: usize) -> Vec<Item> {
+pub(super) fn links(world: &World, index: usize) -> Vec<Item> {
     let address = world.machines[index].address;
     let card = |number: u8| {
         let (mac, up) = (mac_address(address, number), number == 1);
@@ -22,7 +22,7 @@ pub fn links(world: &World, index: usize) -> Vec<Item> {
     vec![item("lo", &lo), item("bond0", &bond), card(1), card(2)]
 }
 
-pub fn disks(world: &World, index: usize) -> Vec<Item> {
+pub(super) fn disks(world: &World, index: usize) -> Vec<Item> {
     let address = world.machines[index].address;
     let disks = DISKS.iter().map(|disk| {
         let size = match disk.size / 1_000_000_000 {
@@ -44,7 +44,7 @@ pub fn disks(world: &World, index: usize) -> Vec<Item> {
 }
 
 /// The disks, and the partitions of an installation (`block/discovered_volume.go`).
-pub fn volumes(world: &World, index: usize) -> Vec<Item> {
+pub(super) fn volumes(world: &World, index: usize) -> Vec<Item> {
     let installed = world.machines[index].disk.device;
     let disks = DISKS.iter().map(|disk| {
         let format = match installed == Some(disk.name) {
@@ -70,7 +70,7 @@ pub fn volumes(world: &World, index: usize) -> Vec<Item> {
     disks.chain(partitions).collect()
 }
 
-pub fn system_disk(world: &World, index: usize) -> Vec<Item> {
+pub(super) fn system_disk(world: &World, index: usize) -> Vec<Item> {
     let spec = |name| json!({"diskID": name, "devPath": format!("/dev/{name}")});
     let device = world.machines[index].disk.device.into_iter();
     device
@@ -78,20 +78,20 @@ pub fn system_disk(world: &World, index: usize) -> Vec<Item> {
         .collect()
 }
 
-pub fn system(world: &World, index: usize) -> Vec<Item> {
+pub(super) fn system(world: &World, index: usize) -> Vec<Item> {
     let address = world.machines[index].address;
     let spec = json!({"manufacturer": "NICO", "productName": "Sandbox",
         "serialnumber": format!("SB-{:04}", address.octets()[3]), "uuid": system_uuid(address)});
     vec![item("systeminformation", &spec)]
 }
 
-pub fn processors(_: &World, _: usize) -> Vec<Item> {
+pub(super) fn processors(_: &World, _: usize) -> Vec<Item> {
     let spec =
         json!({"socket": "CPU0", "productName": "Sandbox CPU", "coreCount": 4, "threadCount": 8});
     vec![item("CPU0", &spec)]
 }
 
-pub fn memory(_: &World, _: usize) -> Vec<Item> {
+pub(super) fn memory(_: &World, _: usize) -> Vec<Item> {
     let module = |slot| item(slot, &json!({"sizeMiB": 8192, "deviceLocator": slot}));
     ["DIMM-0", "DIMM-1"].map(module).into()
 }

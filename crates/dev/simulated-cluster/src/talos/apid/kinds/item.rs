@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::talos::model::{Boot, Machine, World};
 
 /// A resource.
-pub struct Item {
+pub(crate) struct Item {
     pub id: String,
     pub yaml: String,
     pub proto: Vec<u8>,
@@ -14,7 +14,7 @@ pub struct Item {
     pub is_quoted: bool,
 }
 
-pub fn item(id: impl Into<String>, spec: &Value) -> Item {
+pub(super) fn item(id: impl Into<String>, spec: &Value) -> Item {
     let options = serde_saphyr::ser_options! { prefer_block_scalars: false };
     Item {
         id: id.into(),
@@ -28,7 +28,7 @@ pub fn item(id: impl Into<String>, spec: &Value) -> Item {
 }
 
 /// The machine and its boot, unless it is down.
-pub fn booted(world: &World, index: usize) -> impl Iterator<Item = (&Machine, &Boot)> {
+pub(super) fn booted(world: &World, index: usize) -> impl Iterator<Item = (&Machine, &Boot)> {
     let machine = &world.machines[index];
     machine.boot.iter().map(move |boot| (machine, boot))
 }

@@ -7,13 +7,13 @@ use crate::talos::apid::grpc::{field, flag};
 use crate::talos::kubernetes::{manifests, static_pod};
 use crate::talos::model::World;
 
-pub fn node_name(world: &World, index: usize) -> Vec<Item> {
+pub(super) fn node_name(world: &World, index: usize) -> Vec<Item> {
     let machine = &world.machines[index];
     let name = |_| item("nodename", &json!({"nodename": machine.hostname().0}));
     machine.active().into_iter().map(name).collect()
 }
 
-pub fn node_status(world: &World, index: usize) -> Vec<Item> {
+pub(super) fn node_status(world: &World, index: usize) -> Vec<Item> {
     let machine = &world.machines[index];
     let report = machine
         .reported
@@ -28,7 +28,7 @@ pub fn node_status(world: &World, index: usize) -> Vec<Item> {
         .collect()
 }
 
-pub fn kubelet(world: &World, index: usize) -> Vec<Item> {
+pub(super) fn kubelet(world: &World, index: usize) -> Vec<Item> {
     let kubelets = booted(world, index).filter_map(|(_, boot)| boot.kubelet.as_ref());
     kubelets
         .map(|kubelet| Item {
@@ -39,7 +39,7 @@ pub fn kubelet(world: &World, index: usize) -> Vec<Item> {
         .collect()
 }
 
-pub fn static_pods(world: &World, index: usize) -> Vec<Item> {
+pub(super) fn static_pods(world: &World, index: usize) -> Vec<Item> {
     let pods = world.machines[index].static_pods().into_iter();
     pods.map(|pod| {
         let object = static_pod(&pod);
@@ -51,7 +51,7 @@ pub fn static_pods(world: &World, index: usize) -> Vec<Item> {
     .collect()
 }
 
-pub fn pod_statuses(world: &World, index: usize) -> Vec<Item> {
+pub(super) fn pod_statuses(world: &World, index: usize) -> Vec<Item> {
     let machine = &world.machines[index];
     let (node, pods) = (machine.hostname().0, machine.static_pods().into_iter());
     pods.map(|pod| {
@@ -69,7 +69,7 @@ pub fn pod_statuses(world: &World, index: usize) -> Vec<Item> {
 /// Its version is the annotation `talos.dev/config-version` of the Pod. From 1.14 the Pod is made from
 /// a second resource, whose id begins with `final-`. The two count their versions separately, so they
 /// never agree here.
-pub fn component(world: &World, index: usize, number: usize) -> Vec<Item> {
+pub(super) fn component(world: &World, index: usize, number: usize) -> Vec<Item> {
     let machine = &world.machines[index];
     let Some(pod) = machine.static_pods().into_iter().nth(number) else {
         return Vec::new();
@@ -93,7 +93,7 @@ pub fn component(world: &World, index: usize, number: usize) -> Vec<Item> {
     versions.into_iter().map(resource).collect()
 }
 
-pub fn bootstrap_manifests(world: &World, index: usize) -> Vec<Item> {
+pub(super) fn bootstrap_manifests(world: &World, index: usize) -> Vec<Item> {
     let manifest = |(id, objects): (String, Vec<Value>)| Item {
         proto: objects
             .iter()

@@ -14,7 +14,7 @@ use super::grpc::{field, flag};
 use crate::talos::model::World;
 
 /// A type of resources.
-pub struct Kind {
+pub(super) struct Kind {
     pub name: &'static str,
     pub namespace: &'static str,
     /// Further names for `talosctl get`, with spaces between them.
@@ -41,7 +41,7 @@ const fn kind(
 }
 
 #[rustfmt::skip]
-pub static KINDS: [Kind; 28] = [
+pub(super) static KINDS: [Kind; 28] = [
     kind("ResourceDefinitions.meta.cosi.dev", "meta", "rd rds", "Aliases=aliases[:]", definitions),
     kind("MachineStatuses.runtime.talos.dev", "runtime", "", "Stage=stage,Ready=status.ready", runtime::status),
     kind("Versions.runtime.talos.dev", "runtime", "", "Version=version", runtime::version),
@@ -74,7 +74,7 @@ pub static KINDS: [Kind; 28] = [
 
 impl Kind {
     /// Only `os:admin` may read it.
-    pub fn is_sensitive(&self) -> bool {
+    pub(super) fn is_sensitive(&self) -> bool {
         self.name.starts_with("MachineConfigs.")
     }
 }

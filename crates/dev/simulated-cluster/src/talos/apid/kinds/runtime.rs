@@ -6,7 +6,7 @@ use super::item::{Item, booted, item};
 use crate::talos::apid::grpc::{field, flag};
 use crate::talos::model::{Machine, World, stage_name, system_uuid};
 
-pub fn status(world: &World, index: usize) -> Vec<Item> {
+pub(super) fn status(world: &World, index: usize) -> Vec<Item> {
     let unmet = world.unmet(index).into_iter();
     let unmet: Vec<Value> = unmet
         .map(|(name, reason)| json!({"name": name, "reason": reason}))
@@ -16,13 +16,13 @@ pub fn status(world: &World, index: usize) -> Vec<Item> {
     vec![item("machine", &json!({"stage": stage, "status": status}))]
 }
 
-pub fn version(world: &World, index: usize) -> Vec<Item> {
+pub(super) fn version(world: &World, index: usize) -> Vec<Item> {
     let tag = world.machines[index].system.version.tag();
     vec![item("version", &json!({"version": tag}))]
 }
 
 /// The image factory adds an extension without content, whose version is the id of the schematic.
-pub fn extensions(world: &World, index: usize) -> Vec<Item> {
+pub(super) fn extensions(world: &World, index: usize) -> Vec<Item> {
     let Some(id) = &world.machines[index].system.schematic else {
         return Vec::new();
     };
@@ -38,7 +38,7 @@ pub fn extensions(world: &World, index: usize) -> Vec<Item> {
 }
 
 /// A service that does not run has no resource.
-pub fn services(world: &World, index: usize) -> Vec<Item> {
+pub(super) fn services(world: &World, index: usize) -> Vec<Item> {
     let running = world
         .services(index)
         .into_iter()
@@ -55,14 +55,14 @@ pub fn services(world: &World, index: usize) -> Vec<Item> {
         .collect()
 }
 
-pub fn security(world: &World, index: usize) -> Vec<Item> {
+pub(super) fn security(world: &World, index: usize) -> Vec<Item> {
     let machine = &world.machines[index];
     let spec = json!({"secureBoot": machine.has_secure_boot, "bootedWithUKI": !machine.has_grub});
     vec![item("securitystate", &spec)]
 }
 
 /// From 1.12 the YAML is one string that holds the documents.
-pub fn configurations(world: &World, index: usize) -> Vec<Item> {
+pub(super) fn configurations(world: &World, index: usize) -> Vec<Item> {
     let mut items = Vec::new();
     for (machine, boot) in booted(world, index) {
         let both = [("v1alpha1", &boot.active), ("persistent", &boot.persistent)];
@@ -99,13 +99,13 @@ fn role(is_control_plane: bool) -> &'static str {
     }
 }
 
-pub fn machine_type(world: &World, index: usize) -> Vec<Item> {
+pub(super) fn machine_type(world: &World, index: usize) -> Vec<Item> {
     let active = world.machines[index].active();
     let name = active.map_or("unknown", |it| role(it.is_control_plane()));
     vec![item("machine-type", &name.into())]
 }
 
-pub fn etcd_member(world: &World, index: usize) -> Vec<Item> {
+pub(super) fn etcd_member(world: &World, index: usize) -> Vec<Item> {
     let local = world.local_member(index).into_iter();
     local
         .map(|(_, member)| item("local", &json!({"memberID": format!("{:016x}", member.id)})))
@@ -113,7 +113,7 @@ pub fn etcd_member(world: &World, index: usize) -> Vec<Item> {
 }
 
 /// The discovery service still lists a machine that is down.
-pub fn members(world: &World, index: usize) -> Vec<Item> {
+pub(super) fn members(world: &World, index: usize) -> Vec<Item> {
     let own = world.machines[index]
         .active()
         .filter(|it| it.has_discovery());
@@ -129,7 +129,7 @@ pub fn members(world: &World, index: usize) -> Vec<Item> {
     world.machines.iter().filter_map(member).collect()
 }
 
-pub fn hostname(world: &World, index: usize) -> Vec<Item> {
+pub(super) fn hostname(world: &World, index: usize) -> Vec<Item> {
     let (host, domain) = world.machines[index].hostname();
     vec![item(
         "hostname",

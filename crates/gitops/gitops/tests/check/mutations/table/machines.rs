@@ -2,7 +2,7 @@
 
 use super::{Mutation, elsewhere, here};
 
-pub const MUTATIONS: &[Mutation] = &[
+pub(super) const MUTATIONS: &[Mutation] = &[
     here(
         "BOO001",
         r#"bootstrap/helmfile\.yaml"#,

@@ -2,7 +2,7 @@
 
 use super::{Mutation, here};
 
-pub const MUTATIONS: &[Mutation] = &[
+pub(super) const MUTATIONS: &[Mutation] = &[
     here(
         "NET001",
         r#"apps/\w+/app/network\.yaml"#,

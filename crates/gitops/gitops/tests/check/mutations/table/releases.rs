@@ -2,7 +2,7 @@
 
 use super::{Mutation, elsewhere, here};
 
-pub const MUTATIONS: &[Mutation] = &[
+pub(super) const MUTATIONS: &[Mutation] = &[
     here(
         "HR001",
         r#"apps/\w+/app/release\.yaml"#,

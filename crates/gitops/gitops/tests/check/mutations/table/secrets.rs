@@ -2,7 +2,7 @@
 
 use super::{Mutation, elsewhere, here};
 
-pub const MUTATIONS: &[Mutation] = &[
+pub(super) const MUTATIONS: &[Mutation] = &[
     elsewhere(
         "SEC001",
         r#"apps/\w+/app/secret\.sops\.yaml"#,

@@ -2,7 +2,7 @@
 
 use super::{Mutation, here, without_charts};
 
-pub const MUTATIONS: &[Mutation] = &[
+pub(super) const MUTATIONS: &[Mutation] = &[
     here(
         "WKL001",
         r#"apps/\w+/app/workload\.yaml"#,
