@@ -11,7 +11,7 @@ use crate::state::Api;
 
 /// An empty set of fault rules.
 #[derive(Clone, Debug, Default)]
-pub struct Faults {}
+pub(crate) struct Faults {}
 
 impl Faults {
     pub(crate) async fn serve(&self, api: &Arc<Api>, request: &Request, _: &Link) -> Response {
@@ -21,7 +21,7 @@ impl Faults {
 
 /// A connection that no request can reset.
 #[derive(Clone, Debug, Default)]
-pub struct Link {}
+pub(crate) struct Link {}
 
 impl Link {
     pub(crate) fn socket(&self, stream: TcpStream) -> TcpStream {
