@@ -3,7 +3,7 @@
 //! There is no background task. Each group is run by one of the callers that wait for it, with that caller's copy
 //! of the flake and its credentials. If that caller is canceled, its process is killed and another one takes over.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -68,6 +68,8 @@ struct Inputs {
     hash: Option<String>,
     /// The store paths of the flake and its inputs.
     sources: Vec<String>,
+    /// The name of each input, by its store path.
+    names: BTreeMap<String, String>,
 }
 
 /// A caller's place in the queue, which is given up on drop.
@@ -133,6 +135,17 @@ impl Evaluator {
             parse(&self.apply(flake, function, SMALL_HEAP).await?)
         };
         self.known(flake).names.get_or_try_init(list).await.cloned()
+    }
+
+    /// Returns the name of each direct and indirect input, by its store path. Only an input that an evaluation has needed
+    /// is certain to be in the store.
+    ///
+    /// # Errors
+    /// If Nix cannot be run.
+    pub async fn inputs(&self, flake: &Flake<'_>) -> Result<BTreeMap<String, String>, Error> {
+        let known = self.known(flake);
+        let inputs = known.inputs.get_or_try_init(|| self.resolve(flake)).await?;
+        Ok(inputs.names.clone())
     }
 
     /// Evaluates one output, together with others that are requested at the same time. Dropping the future cancels
@@ -293,11 +306,15 @@ impl Evaluator {
                 }
                 Err(error) => return Err(error.into()),
             };
-            collect_sources(&tree, &mut writing.paths);
+            let mut names = BTreeMap::new();
+            collect_inputs(&tree, &mut names);
+            let own = tree["path"].as_str().map(str::to_owned);
+            writing.paths = own.into_iter().chain(names.keys().cloned()).collect();
             let version = self.nix.version().await?;
             return Ok(Inputs {
                 hash: (tree.get(field)).map(|inputs| hash(&[version, &inputs.to_string()])),
                 sources: writing.paths.clone(),
+                names,
             });
         }
         Ok(Inputs::default())
@@ -311,10 +328,14 @@ impl Evaluator {
     }
 }
 
-fn collect_sources(node: &Value, sources: &mut Vec<String>) {
-    sources.extend(node["path"].as_str().map(str::to_owned));
-    for input in node["inputs"].as_object().into_iter().flatten() {
-        collect_sources(input.1, sources);
+fn collect_inputs(node: &Value, names: &mut BTreeMap<String, String>) {
+    for (name, input) in node["inputs"].as_object().into_iter().flatten() {
+        names.extend(
+            input["path"]
+                .as_str()
+                .map(|it| (it.to_owned(), name.clone())),
+        );
+        collect_inputs(input, names);
     }
 }
 

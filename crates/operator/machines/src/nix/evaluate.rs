@@ -1,6 +1,7 @@
 //! Evaluates flake outputs to derivations. `nico_evaluation` groups, limits and caches the work.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::LazyLock;
 
 use nico_api::names::{FlakeAttribute, StorePath};
@@ -97,6 +98,25 @@ impl Nix {
         let own = names.get(&format!("{attribute}-{machine}"));
         let own = own.and_then(|own| own.parse().ok());
         Ok(own.unwrap_or_else(|| attribute.clone()))
+    }
+
+    /// Returns the name and the directory of each input of a flake.
+    ///
+    /// # Errors
+    /// The same as for [`evaluate`](Self::evaluate).
+    pub(crate) async fn inputs(
+        &self,
+        tree: &Tree<'_>,
+        redactor: &Redactor,
+    ) -> Result<Vec<(String, PathBuf)>, NixError> {
+        let (url, access) = open(tree).await?;
+        let authorize = |command: &mut Command| access.apply_to(command, redactor);
+        let names = self.evaluator.inputs(&flake(tree, &url, &authorize)).await;
+        let mut inputs = Vec::new();
+        for (path, name) in names.map_err(|error| self.evaluation_error("inputs", error))? {
+            inputs.push((name, self.store.real(&path).await));
+        }
+        Ok(inputs)
     }
 
     fn evaluation_error(&self, output: &str, error: Error) -> NixError {

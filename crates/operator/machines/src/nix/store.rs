@@ -213,7 +213,7 @@ impl Store {
     }
 
     /// Returns the location of a store path in the file system.
-    async fn real(&self, path: &str) -> PathBuf {
+    pub(super) async fn real(&self, path: &str) -> PathBuf {
         let find = async || {
             let mut command = self.command("nix");
             command.args(setup::SHOW_CONFIG);

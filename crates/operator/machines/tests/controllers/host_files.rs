@@ -345,3 +345,33 @@ async fn a_file_change_is_activated_once_even_if_its_success_was_not_recorded() 
     assert_eq!(lab.on_host(times), "1");
     assert_eq!(lab.on_host(SHOWN), "second\n1");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_input_that_reads_a_secret_beside_the_flake_is_named() {
+    let Some(lab) = Lab::start().await else {
+        return;
+    };
+    let (cluster, input) = (&lab.cluster, tempfile::tempdir().unwrap());
+    let read = r#"root: if builtins.pathExists (root + "/other") then "with" else "without""#;
+    std::fs::write(input.path().join("default.nix"), read).unwrap();
+    let path = input.path().display();
+    let flake = std::fs::read_to_string(cluster.repository.path().join("hosts/flake.nix")).unwrap();
+    let inputs = format!(
+        "inputs.lib = {{ url = \"path:{path}\"; flake = false; }}; outputs = {{ self, lib }}:"
+    );
+    let flake = flake.replace("outputs = { self }:", &inputs);
+    let flake = flake.replace("builtins.readFile ./token", "import lib ./.");
+    cluster.repository.write("hosts/flake.nix", &flake);
+    cluster.repository.commit();
+    cluster.secret("join", "token", TOKEN).await;
+    let _operator = cluster.operator();
+    let files = json!({"additionalFiles": [file("other", &json!({}))]});
+    cluster.configuration("web", "m", files).await;
+    let refused = cluster.wait_for_reason("web", "EvaluationFailed").await;
+    let refusal = message(&refused, READY);
+    assert!(
+        refusal.contains("default.nix:1 of the input lib reads other"),
+        "{refusal}"
+    );
+    assert!(lab.activations().is_empty());
+}

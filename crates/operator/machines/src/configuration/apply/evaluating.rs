@@ -1,6 +1,6 @@
 //! Exports the source tree of an attempt and evaluates its flake output.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use kube::ResourceExt;
@@ -25,6 +25,21 @@ impl Run<'_> {
         let files = desired.files.files.clone();
         let workspaces = &self.reconciler.workspaces;
         Ok(workspaces.create(export, directory, files).await?)
+    }
+
+    /// Returns the name and the directory of each input of the flake.
+    pub(super) async fn inputs(
+        &self,
+        workspace: &Workspace,
+    ) -> Result<Vec<(String, PathBuf)>, StepError> {
+        let desired = &self.attempt.desired;
+        let tree = Tree {
+            root: &workspace.tree(),
+            directory: &desired.request.directory,
+            entry: &workspace.path().join("entry"),
+            provenance: &desired.provenance(self.revisions),
+        };
+        Ok(self.reconciler.nix.inputs(&tree, &self.redactor).await?)
     }
 
     /// Evaluates the system, and its disk layout if the machine is about to be installed.

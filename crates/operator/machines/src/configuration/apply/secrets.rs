@@ -54,7 +54,7 @@ impl Run<'_> {
     async fn mentioned_secrets(
         &self,
         workspace: &Workspace,
-    ) -> Result<Vec<(String, Mention)>, WorkspaceError> {
+    ) -> Result<Vec<(String, Mention)>, StepError> {
         let request = &self.attempt.desired.request;
         let files = &self.configuration.spec.additional_files;
         let is_in_flake = |path: &str| files.iter().any(|it| it.path == path && !it.is_for_host());
@@ -68,13 +68,13 @@ impl Run<'_> {
             return Ok(Vec::new());
         }
         let (path, directory) = (workspace.tree(), request.directory.clone());
+        let inputs = self.inputs(workspace).await?;
         let find = move || {
-            mentions::find(&path, &directory, names)
+            mentions::find(&path, &directory, &inputs, names)
                 .map_err(|source| WorkspaceError::Storage { path, source })
         };
-        tokio::task::spawn_blocking(find)
-            .await
-            .unwrap_or(Err(WorkspaceError::Interrupted))
+        let found = tokio::task::spawn_blocking(find).await;
+        Ok(found.unwrap_or(Err(WorkspaceError::Interrupted))?)
     }
 
     /// Returns the system's derivation with a placeholder at `path`, or `None` if the flake then fails to evaluate.
