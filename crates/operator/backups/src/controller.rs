@@ -83,7 +83,7 @@ async fn control<K: Kind>(environment: &Arc<Environment>, config: Config, reconc
         .await;
 }
 
-/// Users may upgrade the operator before they upgrade its CRDs and RBAC rules.
+/// Waits until the kind can be listed. The log says what is missing.
 async fn wait_until_installed<K: Kind>(environment: &Environment) {
     let api = environment.context.any_api::<DeserializeGuard<K>>();
     let mut logged = None;

@@ -99,7 +99,8 @@ impl Environment {
         Ok(all.into_iter().filter_map(|it| it.0.ok()).collect())
     }
 
-    /// Lists the Machines that a cluster has claimed for a role, by name.
+    /// Lists the Machines that a cluster has claimed for a role, by name. One that cannot be parsed is an error, because
+    /// a restore that left it out would leave its old data running.
     pub(crate) async fn machines(
         &self,
         namespace: &str,
@@ -108,9 +109,13 @@ impl Environment {
     ) -> Result<Vec<Machine>, Error> {
         let (cluster, role) = (naming::label_value(cluster), role.as_str());
         let selector = format!("{}={cluster},{}={role}", labels::CLUSTER, labels::ROLE);
-        let mut machines: Vec<Machine> = self
-            .list(namespace, &ListParams::default().labels(&selector))
-            .await?;
+        let api = self.api::<DeserializeGuard<Machine>>(namespace);
+        let all = api.list(&ListParams::default().labels(&selector)).await?;
+        let parse = |it: DeserializeGuard<Machine>| {
+            let name = it.name_any();
+            it.0.map_err(|it| Error::Failed(format!("cannot parse Machine {name}: {}", it.error)))
+        };
+        let mut machines: Vec<_> = all.into_iter().map(parse).collect::<Result<_, _>>()?;
         machines.sort_by_key(ResourceExt::name_any);
         Ok(machines)
     }

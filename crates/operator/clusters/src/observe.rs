@@ -176,9 +176,9 @@ impl Observer {
         let configurations = readable(found)?;
         let all = machines.values().map(AsRef::as_ref);
         let (operations, mut backups, restores) = tokio::try_join!(
-            self.optional::<MachineOperation>(namespace),
-            self.optional::<EtcdBackup>(namespace),
-            self.optional::<EtcdRestore>(namespace),
+            self.oldest_first::<MachineOperation>(namespace),
+            self.oldest_first::<EtcdBackup>(namespace),
+            self.oldest_first::<EtcdRestore>(namespace),
         )?;
         backups.retain(|it| it.spec.cluster_ref.name == name);
         backups.sort_by_key(EtcdBackup::time);
@@ -362,9 +362,8 @@ impl Observer {
         self.examinations.run(sources, subjects, is_baseline).await
     }
 
-    /// Lists the objects of the namespace, oldest first. The list is empty if their CRD is not installed or not
-    /// readable, as can happen right after NICO is upgraded.
-    async fn optional<K>(&self, namespace: &str) -> Result<Vec<K>, ObserveError>
+    /// Lists the objects of the namespace, oldest first. A kind whose CRD was deleted has none.
+    async fn oldest_first<K>(&self, namespace: &str) -> Result<Vec<K>, ObserveError>
     where
         K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
             + Clone
@@ -373,7 +372,7 @@ impl Observer {
     {
         let api: Api<DeserializeGuard<K>> = Api::namespaced(self.client.clone(), namespace);
         let list = match api.list(&ListParams::default()).await {
-            Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => return Ok(vec![]),
+            Err(kube::Error::Api(status)) if status.code == 404 => return Ok(vec![]),
             other => other.map_err(reading(format!(
                 "the {}s in namespace {namespace}",
                 K::kind(&())

@@ -158,3 +158,14 @@ impl Outage {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_stored_verdict_of_a_fixed_order_is_a_refusal() {
+        let stored: VersionVerdict = serde_json::from_str("\"AllowedByOrder\"").unwrap();
+        assert_eq!(stored, VersionVerdict::Refused);
+    }
+}

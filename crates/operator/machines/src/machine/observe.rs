@@ -353,7 +353,9 @@ impl Prober {
         let scan = if options.facts || are_facts_outdated(machine, &identity) {
             let mut scan = scan(session, options.facter, timeout).await?;
             if machine.label(labels::CLUSTER).is_some() {
-                scan.certificate = certificate(session, timeout).await;
+                let script = nico_distribution::script::read_certificates();
+                let read = session.run(SCRIPT_AS_ROOT, script.as_bytes(), timeout);
+                scan.certificate = certificate(&read.await?.stdout);
             }
             Some(scan)
         } else {
@@ -417,14 +419,8 @@ async fn scan(session: &Session, facter: bool, timeout: Duration) -> Result<Scan
     })
 }
 
-async fn certificate(session: &Session, timeout: Duration) -> Option<Certificate> {
-    let script = nico_distribution::script::read_certificates();
-    let output = session
-        .run(SCRIPT_AS_ROOT, script.as_bytes(), timeout)
-        .await
-        .ok()?;
-    let first =
-        nico_distribution::Certificate::first_to_expire(&String::from_utf8_lossy(&output.stdout))?;
+fn certificate(output: &[u8]) -> Option<Certificate> {
+    let first = nico_distribution::Certificate::first_to_expire(&String::from_utf8_lossy(output))?;
     let time = |second| Timestamp::from_second(second).ok().map(Time);
     Some(Certificate {
         not_before: time(first.not_before)?,

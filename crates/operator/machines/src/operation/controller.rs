@@ -80,8 +80,7 @@ pub(crate) async fn run(
         .await;
 }
 
-/// Waits until the CRD is installed and the operator may list MachineOperations. Users may upgrade
-/// the operator before they upgrade its CRDs and RBAC rules.
+/// Waits until the CRD is installed and the operator may list MachineOperations. The log says what is missing.
 async fn wait_until_installed(operations: &Api<Guarded>) {
     let mut logged = None;
     loop {

@@ -62,8 +62,7 @@ pub(super) async fn observe(
 /// Returns the name of the disruptive operation that is running on `machine`, if any.
 ///
 /// # Errors
-/// Returns API errors. A missing CRD or RBAC permission yields `Ok(None)` instead, because no operation
-/// can run without them.
+/// Returns API errors. Without its CRD, no operation exists.
 pub(crate) async fn running_disruption(
     client: &Client,
     machine: &Machine,
@@ -71,7 +70,7 @@ pub(crate) async fn running_disruption(
     let namespace = machine.namespace().unwrap_or_default();
     let operations: Api<Guarded> = Api::namespaced(client.clone(), &namespace);
     let operations = match operations.list(&ListParams::default()).await {
-        Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => return Ok(None),
+        Err(kube::Error::Api(status)) if status.code == 404 => return Ok(None),
         listed => listed?,
     };
     let mut operations = operations.into_iter().filter_map(|object| object.0.ok());
