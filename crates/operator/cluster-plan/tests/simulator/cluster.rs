@@ -20,6 +20,7 @@ use crate::invariants::Decision;
 use crate::operator::Operator;
 use crate::secrets::Token;
 use crate::world::at;
+use crate::world::identity::Loss;
 use crate::world::workloads::Workloads;
 
 /// A cluster, its objects, and its Nodes.
@@ -38,6 +39,10 @@ pub(crate) struct Cluster {
     pub(crate) kubeconfig: KubeconfigState,
     /// Whether the operator does not find `kubeconfig`, because a user has deleted its Secret.
     pub(crate) is_kubeconfig_deleted: bool,
+    /// The CA that the hosts have.
+    pub(crate) ca: &'static str,
+    /// Set while that CA is not the one in `kubeconfig`.
+    pub(crate) loss: Option<Loss>,
     pub(crate) nodes: BTreeMap<MachineName, NodeObject>,
     pub(crate) workloads: Workloads,
     /// The number of the commit at the head of the cluster's branch.
@@ -177,6 +182,8 @@ impl Cluster {
             token: Token::new(&format!("c-{number}")),
             kubeconfig: KubeconfigState::Missing(None),
             is_kubeconfig_deleted: false,
+            ca: "ca",
+            loss: None,
             nodes: BTreeMap::new(),
             workloads: Workloads::default(),
             head: 0,

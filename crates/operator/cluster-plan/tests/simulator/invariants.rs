@@ -10,6 +10,7 @@
 //! - [`workers`]: budgets, waves and groups; [`domains`]: failure domains
 //! - [`pods`]: drains; [`nodes`]: labels and taints; [`watch`]: nodes that fail after their update
 //! - [`upkeep`]: restarts and certificates; [`power`]: plugs, maintenance and stops
+//! - [`identity`]: a control plane that has lost its data
 //! - [`waits`]: maintenance windows and gates
 //! - [`final_state`]: the final state, once the faults have stopped
 
@@ -20,6 +21,7 @@ mod encryption;
 mod final_state;
 mod history;
 mod hosts;
+mod identity;
 mod joins;
 mod nodes;
 mod own_host;
@@ -229,6 +231,7 @@ pub(crate) fn of_plan(
 ) -> Result<(), String> {
     power::of_plan(world, number, observed, plan)?;
     proven::of_plan(observed, plan)?;
+    identity::of_plan(world, number, plan)?;
     if power::is_stopped(observed) {
         return Ok(());
     }

@@ -423,9 +423,10 @@ impl World {
             | Action::DeleteNodePassword { .. }
             | Action::StageReset { .. }
             | Action::MarkInstalled { .. }
-            | Action::CreateMachineKey { .. }
-            | Action::PublishKubeconfig(_)
-            | Action::RenewKubeconfig { .. } => {}
+            | Action::CreateMachineKey { .. } => {}
+            Action::PublishKubeconfig(kubeconfig) | Action::RenewKubeconfig { kubeconfig, .. } => {
+                self.publish(number, kubeconfig);
+            }
             Action::DeleteSecret { name, .. } if name.contains("-join-token") => {
                 self.clusters[number].token.delete(name);
             }

@@ -4,6 +4,7 @@ mod busy_repository;
 mod credentials;
 mod damage;
 mod deletions;
+mod identity;
 mod late_failures;
 mod lockouts;
 mod own_host;

@@ -6,12 +6,11 @@ use kube::ResourceExt;
 use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason;
 use nico_cluster_plan::contact::Contact;
-use nico_cluster_plan::kubeconfig::Contents;
 use nico_cluster_plan::leases::Leases;
 use nico_cluster_plan::observed::components::{self, Examination, Kind, State};
 use nico_cluster_plan::observed::{
     Comparison, Etcd, EtcdMember, EtcdObject, FlakeEvaluation, GateResult, KubeconfigState, Node,
-    ObjectVersion, Observed, Problem, Published, Source, StartingPod, View, Workload,
+    ObjectVersion, Observed, Problem, Source, StartingPod, View, Workload,
 };
 use nico_cluster_plan::plan::queries;
 use nico_distribution::ApiServer;
@@ -20,20 +19,13 @@ use nico_etcd::MemberId;
 use crate::commits;
 use crate::configuration::machine_of;
 use crate::events::{Component, Distribution};
-use crate::world::{World, at};
+use crate::world::{World, at, identity};
 
 /// Seconds for which an API server has to fail before the operator treats it as down.
 const FAILURE_THRESHOLD: i64 = 30;
 
 /// Seconds after its eviction at which a Pod runs on another Node.
 pub(crate) const POD_START: i64 = 20;
-
-/// The content of every cluster's kubeconfig Secret.
-const KUBECONFIG: &str = "
-clusters: [{name: c, cluster: {server: 'https://10.0.0.1:6443', certificate-authority-data: ca}}]
-users: [{name: u, user: {token: secret}}]
-contexts: [{name: c, context: {cluster: c, user: u}}]
-";
 
 impl World {
     /// Builds the snapshot of a cluster. Like the real operator, this runs only the queries that the planner asks for.
@@ -58,20 +50,15 @@ impl World {
                 && self.responds(number)
         };
         if !is_published
-            && queries::first_kubeconfig(&observed)
-                .iter()
-                .any(has_kubeconfig)
+            && let Some(machine) = queries::first_kubeconfig(&observed)
+                .into_iter()
+                .find(has_kubeconfig)
         {
-            observed.kubeconfig = KubeconfigState::Published(Published {
-                uid: "kubeconfig".to_owned(),
-                version: "1".to_owned(),
-                machine: None,
-                contents: Ok(Contents::read(KUBECONFIG).unwrap()),
-                found: None,
-                problem: None,
-            });
-            self.clusters[number].kubeconfig = observed.kubeconfig.clone();
-            self.clusters[number].is_kubeconfig_deleted = false;
+            self.publish(
+                number,
+                &identity::kubeconfig(self.clusters[number].ca, &machine),
+            );
+            observed.kubeconfig = self.clusters[number].kubeconfig.clone();
             observed.workload = Workload::NotQueried;
             is_published = true;
         }
@@ -112,6 +99,7 @@ impl World {
                 .chain(staged.map(machine_of));
             observed.examinations = machines.map(|it| (it.clone(), self.examine(&it))).collect();
         }
+        self.add_other_ca(number, &mut observed);
         observed
     }
 

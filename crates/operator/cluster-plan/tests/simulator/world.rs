@@ -5,6 +5,7 @@ mod convergence;
 mod defaults;
 mod deletions;
 mod effects;
+pub(crate) mod identity;
 mod joins;
 mod kubernetes;
 mod lockouts;

@@ -65,7 +65,8 @@ impl World {
 
     /// Whether the operator gets a response from the endpoint of a cluster.
     pub(crate) fn responds(&self, number: usize) -> bool {
-        self.is_reachable(number) && !self.clusters[number].is_partitioned
+        let cluster = &self.clusters[number];
+        self.is_reachable(number) && !cluster.is_partitioned && cluster.loss.is_none()
     }
 
     pub(crate) fn kubelet_works(&self, number: usize, machine: &MachineName) -> bool {
