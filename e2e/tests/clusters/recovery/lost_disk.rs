@@ -47,13 +47,32 @@ pub(super) async fn prepare(cluster: &Cluster<'_>, name: &str) -> Result<()> {
     for user in ["kept", "replaced", "revoked"] {
         issue(user).await?;
     }
-    replaces_a_damaged_copy(cluster, back_up(cluster, name)).await?;
+    let step = skips_a_full_disk(cluster, back_up(cluster, name));
+    replaces_a_damaged_copy(cluster, step).await?;
     for user in ["replaced", "revoked"] {
         cluster
             .nico(&["kubeconfig", "home", "--revoke", user])
             .await?;
     }
     issue("replaced").await.map(drop)
+}
+
+/// Fills the last node's disk during `step`, which takes a backup. The other nodes still get their copies.
+async fn skips_a_full_disk(
+    cluster: &Cluster<'_>,
+    step: impl Future<Output = Result<String>>,
+) -> Result<String> {
+    let (full, others) = cluster.control_plane.split_last().context("no node")?;
+    if others.is_empty() {
+        return step.await;
+    }
+    cluster.on(full, "mount -t tmpfs -o size=4k full /var/lib/nico/copies")?;
+    let said = step.await?;
+    let last = good_backups(cluster).await?.pop().context("no backup")?;
+    let copies = last.status.unwrap_or_default().copies;
+    ensure!(copies == others, "the copies are on {copies:?}");
+    cluster.on(full, "umount /var/lib/nico/copies")?;
+    Ok(said)
 }
 
 /// Damages the first node's copy of the last backup, which NICO has to replace during `step`.
