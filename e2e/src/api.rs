@@ -5,7 +5,6 @@ use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 use nico_sandbox::kubectl::Kubectl;
-use nico_sandbox::tools;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -102,7 +101,9 @@ impl ApiServer {
         match old_kubectl()? {
             Some(_) if clients[0].minor == 20 => {}
             Some(program) => clients.push(self.client(Some(&program)).await?),
-            None => tools::skip("kubectl 1.20: apt-get cannot download kubernetes-client"),
+            None => {
+                nico_requirements::skip("kubectl 1.20: apt-get cannot download kubernetes-client");
+            }
         }
         Ok(clients)
     }
@@ -248,7 +249,9 @@ fn skipped_without_kubectl() -> bool {
         .status()
         .is_ok_and(|status| status.success());
     if !found {
-        tools::skip("kubectl is not installed; on Debian: apt-get install kubernetes-client");
+        nico_requirements::skip(
+            "kubectl is not installed; on Debian: apt-get install kubernetes-client",
+        );
     }
     !found
 }

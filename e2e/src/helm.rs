@@ -17,7 +17,7 @@ impl Helm {
     pub fn is_missing() -> bool {
         let is_missing = Command::new("helm").arg("version").output().is_err();
         if is_missing {
-            nico_sandbox::tools::skip("there is no helm on the PATH");
+            nico_requirements::skip("there is no helm on the PATH");
         }
         is_missing
     }

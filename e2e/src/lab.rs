@@ -48,7 +48,7 @@ pub fn skipped_without(programs: &[(&'static str, &'static str)]) -> bool {
     let Err(missing) = tools::check(&needed) else {
         return false;
     };
-    tools::skip(&missing.to_string());
+    nico_requirements::skip(&missing.to_string());
     true
 }
 
@@ -60,7 +60,7 @@ pub fn kubeadm_or_skip() -> Option<Kubeadm> {
     if skipped() {
         return None;
     }
-    let skip = |error| tools::skip(&format!("{:#}", anyhow::Error::new(error)));
+    let skip = |error| nico_requirements::skip(&format!("{:#}", anyhow::Error::new(error)));
     Kubeadm::detect().map_err(skip).ok()
 }
 

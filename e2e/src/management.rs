@@ -6,7 +6,6 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use nico_sandbox::kubeadm::Kubeadm;
 use nico_sandbox::stack::on_management_host;
-use nico_sandbox::tools;
 use nico_testbed::ControlPlane;
 use serde_json::{Value, json};
 
@@ -128,7 +127,7 @@ fn link_binaries(kubeadm: &Kubeadm, directory: &Path) -> Result<()> {
         symlink(kubeadm.releases()[0].binary(name), directory.join(name))?;
     }
     Ok(symlink(
-        tools::find("etcd").context("no etcd")?,
+        nico_requirements::find("etcd").context("no etcd")?,
         directory.join("etcd"),
     )?)
 }

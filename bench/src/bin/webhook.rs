@@ -24,7 +24,7 @@ use nico_bench::git;
 use nico_bench::percentile::percentile;
 use nico_bench::spawn::{self, PATIENCE};
 use nico_bench::table::{Against, Table};
-use nico_git::test_server::GitServer;
+use nico_git_server::GitServer;
 use nico_ssh::test_server::{Behaviour, Reply, TestServer, key, pem};
 use ring::hmac;
 use serde_json::json;
@@ -120,8 +120,7 @@ async fn measure(arguments: &Arguments) -> Result<()> {
         {}
         let payload = json!({"ref": "refs/heads/main", "after": commit}).to_string();
         let signature = hmac::sign(&key, payload.as_bytes());
-        let hex =
-            Vec::from_iter(signature.as_ref().iter().map(|byte| format!("{byte:02x}"))).concat();
+        let hex = hex::encode(signature);
         let request = http::Request::post("/hook/default/main")
             .header("X-Hub-Signature-256", format!("sha256={hex}"));
         let started = Instant::now();

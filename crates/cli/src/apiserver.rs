@@ -9,8 +9,8 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::{Args, ValueEnum};
 use nico_apiserver::Authorization;
-use nico_apiserver::storage::{Durable, Etcd, EtcdOptions, Storage};
-use nico_runtime::files::write_private;
+use nico_apiserver_storage::{Durable, Etcd, EtcdOptions, Storage};
+use nico_files::write_private;
 use nico_runtime::shutdown::{self, SecondSignal};
 use nico_runtime::telemetry;
 

@@ -9,7 +9,7 @@ use kube::ResourceExt;
 use kube::api::DynamicObject;
 use nico_enrolment::erasure::{self, Disks};
 use nico_enrolment::manifests;
-use nico_enrolment::preflight::invalid_fields;
+use nico_validation::invalid_fields;
 
 use crate::confirm::Terminal;
 use crate::connection::{Connection, Management};
@@ -85,7 +85,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     for object in &objects {
         let kind = object.types.clone().unwrap_or_default().kind;
         let what = format!("{kind} {}", object.name_any());
-        let result = manifests::apply_with_warnings(client, namespace, object, is_dry_run).await;
+        let result = manifests::apply(client, namespace, object, is_dry_run).await;
         let warnings = result.with_context(|| format!("cannot apply {what} at {url}"))?;
         let suffix = if is_dry_run { " (dry run)" } else { "" };
         Screen::new().say(&format!("{what} applied{suffix}"))?;

@@ -18,8 +18,8 @@ use kube::{Client, Config, Resource};
 use nico_api::{KubernetesCluster, Machine};
 use nico_enrolment::Fleet;
 use nico_enrolment::edits::{self, Editable};
+use nico_http::proxy::Proxy;
 use nico_runtime::events::Events;
-use nico_runtime::proxy::Proxy;
 use tower::util::MapRequestLayer;
 
 use crate::output::Screen;

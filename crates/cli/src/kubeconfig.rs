@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use clap::Args;
 use nico_enrolment::kubeconfig;
-use nico_runtime::files::write_private;
+use nico_files::write_private;
 
 use crate::connection::{Connection, cluster_name};
 use crate::output::Screen;
@@ -54,7 +54,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     };
     let name = management.named_or_only(arguments.cluster).await?;
     let cluster = management.cluster(&name).await?;
-    let published = kubeconfig::fetch_checked(&management.client, &cluster).await?;
+    let published = kubeconfig::fetch(&management.client, &cluster).await?;
     let (users, destination) = (arguments.users, arguments.destination);
     match users.is_used() {
         true => {

@@ -15,6 +15,7 @@ use nico_mesh::{Mesh, Metrics, Parts};
 use nico_runtime::context::Context;
 use nico_runtime::events::Events;
 use nico_runtime::leader::{Candidate, Fence, Timing};
+use nico_runtime::namespaces::Namespaces;
 use nico_runtime::server::{self, Readiness};
 use nico_runtime::shutdown::{self, SecondSignal};
 use prometheus_client::registry::Registry;
@@ -112,6 +113,7 @@ async fn keep(arguments: Run) -> anyhow::Result<()> {
         client: client.clone(),
         shutdown: stop.child_token(),
         fence: Fence::open(),
+        namespaces: Namespaces::ALL,
         namespace: election.namespace.clone(),
     };
     let mut parts = Parts {

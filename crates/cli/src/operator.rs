@@ -89,8 +89,11 @@ pub(crate) async fn run(standalone: Standalone) -> anyhow::Result<()> {
         names if names.is_empty() => (Namespaces::ALL, Issuer::Operator),
         names => (Namespaces::Only(names), Issuer::Installer),
     };
-    if let Some(settings) = standalone.admission.settings(arguments.namespace(&client)) {
-        let address = nico_admission::serve(client.clone(), settings, issuer, stop.clone())
+    if let Some(settings) = standalone
+        .admission
+        .settings(issuer, arguments.namespace(&client))
+    {
+        let address = nico_admission::serve(client.clone(), settings, stop.clone())
             .await
             .context("cannot serve the admission webhook; choose another --admission-port")?;
         info!(%address, "serving the admission webhook");
@@ -152,7 +155,8 @@ impl Operator {
             events: Events::new(client.clone(), REPORTER),
             client,
             shutdown: stop,
-            fence: Fence::open().covering(desired),
+            fence: Fence::open(),
+            namespaces: desired,
             namespace,
         };
         Ok(Self {
@@ -178,7 +182,7 @@ impl Operator {
             ..
         } = &self.context;
         let identity = self.arguments.process.identity();
-        let limit = match self.context.namespaces() {
+        let limit = match &self.context.namespaces {
             Namespaces::Only(names) => Vec::from_iter(names.clone()).join(","),
             Namespaces::AllExcept(_) => String::new(),
         };
@@ -196,10 +200,11 @@ impl Operator {
                 shutdown: shutdown.child_token(),
                 namespace: namespace.clone(),
                 fence: fence.clone(),
+                namespaces: Namespaces::ALL,
             };
             let _end_of_term = term.shutdown.clone().drop_guard();
             if limit.is_empty() {
-                tokio::spawn(other_leaders::watch_rivals(term.clone(), LEASE, |lease| {
+                tokio::spawn(other_leaders::watch(term.clone(), LEASE, |lease| {
                     !lease.annotations().contains_key(NAMESPACES)
                 }));
             }
@@ -226,7 +231,7 @@ impl Operator {
 
     /// Runs the controllers until the term ends, and restarts them whenever the operator gains or loses a namespace.
     async fn manage(&self, term: Context) -> anyhow::Result<()> {
-        let desired = self.context.namespaces().clone();
+        let desired = self.context.namespaces.clone();
         let claims = Claims::new(term.client.clone(), &term.namespace, desired);
         let (sender, mut managed) = watch::channel(None);
         let _claims = AbortOnDropHandle::new(tokio::spawn(claims.follow(sender)));
@@ -241,7 +246,8 @@ impl Operator {
                 client: client.clone(),
                 shutdown: term.shutdown.child_token(),
                 namespace: term.namespace.clone(),
-                fence: term.fence.clone().covering(current),
+                fence: term.fence.clone(),
+                namespaces: current,
             };
             let stop = context.shutdown.clone();
             let stop_on_change = async {

@@ -1,8 +1,8 @@
 //! `nico sandbox`: NICO with hosts made of Linux namespaces, and stand-ins for what it talks to.
 
-#[cfg(feature = "mesh")]
+#[cfg(feature = "simulations")]
 mod netmaker;
-#[cfg(feature = "talos")]
+#[cfg(feature = "simulations")]
 mod talos;
 
 use std::path::{Path, PathBuf};
@@ -55,10 +55,10 @@ enum Command {
     /// Remove the leftovers of a sandbox that was killed.
     Clean,
     /// Run a simulated, in-memory Netmaker server.
-    #[cfg(feature = "mesh")]
+    #[cfg(feature = "simulations")]
     Netmaker(netmaker::Arguments),
     /// Run a simulated Talos cluster and create a repository for it.
-    #[cfg(feature = "talos")]
+    #[cfg(feature = "simulations")]
     Talos(talos::Arguments),
     /// Boot this sandbox host from the network.
     #[command(hide = true)]
@@ -161,9 +161,9 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<()> {
             Command::Up(arguments) => up(&arguments).await,
             Command::Clean => clean(),
             Command::Firmware { attempts } => Ok(nico_sandbox::netboot::boot(attempts)?),
-            #[cfg(feature = "mesh")]
+            #[cfg(feature = "simulations")]
             Command::Netmaker(arguments) => netmaker::run(&arguments).await,
-            #[cfg(feature = "talos")]
+            #[cfg(feature = "simulations")]
             Command::Talos(arguments) => talos::run(arguments).await,
             Command::K3s(Simulation { release, arguments }) => exit_like(
                 nico_sandbox::k3s(&release, &arguments).await,

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 use nico_api::etcd_backup::Trigger;
 use nico_api::kubernetes_cluster::Phase;
-use nico_sandbox::tools::{find, skip};
+use nico_requirements::{find, skip};
 use serde_json::json;
 
 use crate::clusters::recovery::backups::good_backups;

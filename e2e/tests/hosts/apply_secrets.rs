@@ -8,7 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use nico_e2e::needles::{self, Finding, Needle, Watch};
 use nico_e2e::{OneHost, eventually, say, skipped};
-use nico_git::test_server::GitServer;
+use nico_git_server::GitServer;
 use russh::keys::PrivateKey;
 use russh::keys::ssh_key::private::KeypairData;
 use serde_json::json;

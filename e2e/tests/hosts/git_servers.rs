@@ -3,7 +3,7 @@
 
 use anyhow::{Context, Result, ensure};
 use nico_e2e::{OneHost, skipped};
-use nico_git::test_server::GitServer;
+use nico_git_server::GitServer;
 use russh::keys::{Algorithm, PrivateKey};
 use serde_json::json;
 use tempfile::TempDir;

@@ -165,7 +165,7 @@ async fn a_user_without_root_needs_sudo_or_doas() -> Result<()> {
         return Ok(());
     }
     if let Err(missing) = tools::check(&[("sudo", "sudo"), ("doas", "opendoas")]) {
-        tools::skip(&missing.to_string());
+        nico_requirements::skip(&missing.to_string());
         return Ok(());
     }
     let mut one = OneHost::start(&[]).await?;

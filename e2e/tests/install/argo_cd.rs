@@ -5,7 +5,6 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use nico_api::kubernetes_cluster::conditions::{PAUSED, READY, RECONCILING, STALLED};
 use nico_e2e::output;
-use nico_sandbox::tools;
 use serde_json::Value;
 
 const PATCH: &str = include_str!("../../../deploy/argocd-health.yaml");
@@ -13,8 +12,8 @@ const KEY: &str = "resource.customizations.health.nico.homystack.com_KubernetesC
 
 #[test]
 fn argo_cd_waits_for_the_operator_and_reports_a_failed_rollout() -> Result<()> {
-    if tools::find("lua5.1").is_none() {
-        tools::skip("there is no lua5.1 on the PATH");
+    if nico_requirements::find("lua5.1").is_none() {
+        nico_requirements::skip("there is no lua5.1 on the PATH");
         return Ok(());
     }
     let patch: Value = serde_saphyr::from_str(PATCH)?;

@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 use nico_e2e::{Lab, old_kubectl, say, skipped};
-use nico_sandbox::{manifests, tools};
+use nico_sandbox::manifests;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_kubectl_of_debian_12_can_do_what_the_guides_ask_for() -> Result<()> {
@@ -10,7 +10,7 @@ async fn the_kubectl_of_debian_12_can_do_what_the_guides_ask_for() -> Result<()>
         return Ok(());
     }
     let Some(program) = old_kubectl()? else {
-        tools::skip("apt-get cannot download kubernetes-client");
+        nico_requirements::skip("apt-get cannot download kubernetes-client");
         return Ok(());
     };
     let mut lab = Lab::start(&[("cp-01", 11)], &[]).await?;

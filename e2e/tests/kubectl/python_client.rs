@@ -6,9 +6,8 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
 use nico_apiserver::Server;
-use nico_apiserver::storage::Memory;
+use nico_apiserver_storage::Memory;
 use nico_e2e::say;
-use nico_sandbox::tools;
 use tempfile::TempDir;
 use tokio::task::block_in_place;
 
@@ -58,7 +57,7 @@ async fn the_official_python_client_finds_what_it_expects() -> Result<()> {
     let directory = TempDir::new()?;
     let environment = directory.path().join("venv");
     if let Err(missing) = block_in_place(|| install(&environment)) {
-        tools::skip(&missing);
+        nico_requirements::skip(&missing);
         return Ok(());
     }
     let server = Server::builder()

@@ -13,7 +13,7 @@ use kube::api::PostParams;
 use kube::config::Kubeconfig;
 use nico_e2e::{ApiServer, Helm, asked_for, eventually, nico_binary, rights_of};
 use nico_sandbox::kubectl::Kubectl;
-use nico_sandbox::netmaker::NetmakerServer;
+use nico_simulated_netmaker::NetmakerServer;
 use serde_json::{Value, json};
 
 const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../charts/kaput-not");

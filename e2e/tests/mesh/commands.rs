@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::Node;
 use kube::Api;
 use kube::api::PostParams;
 use nico_e2e::{ApiServer, nico_binary};
-use nico_sandbox::netmaker::NetmakerServer;
+use nico_simulated_netmaker::NetmakerServer;
 use serde_json::json;
 use tokio::task::block_in_place;
 

@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::Node;
 use kube::api::PostParams;
 use kube::{Api, Client};
 use nico_e2e::{ApiServer, eventually, nico_binary};
-use nico_sandbox::netmaker::{NetmakerServer, Seen};
+use nico_simulated_netmaker::{NetmakerServer, Seen};
 use serde_json::json;
 
 const PASSWORD: &str = "a-good-password";

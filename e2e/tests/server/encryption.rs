@@ -7,7 +7,6 @@ use anyhow::{Result, ensure};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use nico_e2e::{output, skipped, skipped_without};
-use nico_sandbox::tools;
 
 use crate::server::backups::{WRITES, kill_at_each, unpack_format_2};
 use crate::server::laptop::Laptop;
@@ -40,9 +39,9 @@ fn plaintext(laptop: &Laptop) -> Result<String> {
 
 /// Whether `age` is missing, after saying that the test is skipped.
 fn lacks_age() -> bool {
-    let is_missing = tools::find("age").is_none();
+    let is_missing = nico_requirements::find("age").is_none();
     if is_missing {
-        tools::skip("there is no age on the PATH");
+        nico_requirements::skip("there is no age on the PATH");
     }
     is_missing
 }

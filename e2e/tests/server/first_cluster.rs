@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use kube::Api;
 use nico_api::KubernetesCluster;
 use nico_e2e::{commit_runs, output, skipped, skipped_without};
-use nico_git::test_server::GitServer;
+use nico_git_server::GitServer;
 use nico_sandbox::tutorial::REPOSITORY;
 use serde_json::json;
 
@@ -311,7 +311,7 @@ async fn an_installer_blinks_gets_a_name_and_a_new_host_key_and_its_stick_is_not
         .sandbox()?
         .directory()
         .join("workstation/bin/nixos-anywhere");
-    if nico_sandbox::tools::find("nixos-anywhere").is_none() {
+    if nico_requirements::find("nixos-anywhere").is_none() {
         laptop.expect("preflight clusters", 0, "nixos-anywhere through Nix")?;
     }
     // The server finds it without a restart.

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use kube::Api;
 use nico_api::KubernetesCluster;
 use nico_e2e::{eventually, output, skipped};
-use nico_git::test_server::GitServer;
+use nico_git_server::GitServer;
 use serde_json::json;
 
 use crate::server::laptop::{Laptop, machine};

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use kube::Api;
 use nico_api::{KubernetesCluster, Machine};
 use nico_e2e::{eventually, output, skipped_without};
-use nico_git::test_server::GitServer;
+use nico_git_server::GitServer;
 use nico_sandbox::tutorial::REPOSITORY;
 use serde_json::json;
 

@@ -10,7 +10,7 @@ use kube::Api;
 use kube::api::{DeleteParams, PostParams};
 use nico_bench::api_server::ApiServer;
 use nico_bench::nodes::{name, node};
-use nico_sandbox::netmaker::NetmakerServer;
+use nico_simulated_netmaker::NetmakerServer;
 
 pub(crate) const USER: &str = "bench";
 pub(crate) const PASSWORD: &str = "bench-password";

@@ -16,7 +16,7 @@ use nico_api::{GitSyncSpec, Machine, MachineSpec};
 use nico_bench::api_server::ApiServer;
 use nico_bench::git;
 use nico_bench::spawn::{PATIENCE, spawn};
-use nico_git::test_server::GitServer;
+use nico_git_server::GitServer;
 use nico_ssh::test_server::{key, pem};
 use serde_json::json;
 use tokio::process::{Child, Command};

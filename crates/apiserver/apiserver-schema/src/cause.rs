@@ -97,7 +97,7 @@ impl Cause {
     }
 
     /// `Invalid value: <detail>`, for values that are not worth showing.
-    pub fn invalid_object(field: impl Into<String>, detail: impl AsRef<str>) -> Self {
+    pub(crate) fn invalid_object(field: impl Into<String>, detail: impl AsRef<str>) -> Self {
         let message = format!("Invalid value: {}", detail.as_ref());
         Self {
             field: field.into(),
@@ -107,7 +107,11 @@ impl Cause {
     }
 
     /// As [`Cause::invalid`], for values of the wrong type or format.
-    pub fn type_invalid(field: impl Into<String>, value: &str, detail: impl AsRef<str>) -> Self {
+    pub(crate) fn type_invalid(
+        field: impl Into<String>,
+        value: &str,
+        detail: impl AsRef<str>,
+    ) -> Self {
         Self {
             reason: CauseReason::FieldValueTypeInvalid,
             ..Self::invalid(field, &Value::from(value), detail)
@@ -173,7 +177,7 @@ impl Cause {
     }
 
     /// `Too long: may not be more than <bytes> bytes`
-    pub fn too_long(field: impl Into<String>, most: u64) -> Self {
+    pub(crate) fn too_long(field: impl Into<String>, most: u64) -> Self {
         let bytes = if most == 1 { "byte" } else { "bytes" };
         let message = format!("Too long: may not be more than {most} {bytes}");
         Self {

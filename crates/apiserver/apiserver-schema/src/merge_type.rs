@@ -124,7 +124,7 @@ impl MergeType {
     }
 
     /// A value without a schema: objects are merged field by field, lists as a whole.
-    pub fn deduced() -> Arc<Self> {
+    pub(crate) fn deduced() -> Arc<Self> {
         Arc::clone(&DEDUCED)
     }
 

@@ -1,6 +1,6 @@
 //! The storage of objects: a revisioned map from keys to bytes, behind one small trait.
 //!
-//! [`Memory`] forgets everything with the process, [`Durable`] keeps it in a directory, [`Etcd`]
+//! [`Memory`] forgets everything with the process, [`Durable`] keeps it in a directory, `Etcd`
 //! in an etcd that other servers may use as well.
 //!
 //! The storage knows nothing of Kubernetes. Keys are paths (`group/resource/namespace/name`),
@@ -9,6 +9,7 @@
 
 mod database;
 mod durable;
+#[cfg(feature = "etcd")]
 mod etcd;
 mod memory;
 
@@ -19,6 +20,7 @@ use bytes::Bytes;
 
 pub use database::OpenError;
 pub use durable::Durable;
+#[cfg(feature = "etcd")]
 pub use etcd::{ConnectError, Etcd, EtcdOptions};
 pub use memory::Memory;
 

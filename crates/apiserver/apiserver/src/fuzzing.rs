@@ -5,6 +5,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use nico_objects::label_selector::LabelSelector;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::time::timeout;
@@ -18,7 +19,6 @@ use crate::faults::Link;
 use crate::identity::Identity;
 use crate::registry::{Source, builtin};
 use crate::request::field_selector::FieldSelector;
-use crate::request::label_selector::LabelSelector;
 use crate::request::media::{self, Encoding};
 use crate::request::options::{ListOptions, Query, WriteOptions, dry_run_problems};
 use crate::request::{body, path};
@@ -84,7 +84,7 @@ fn decode(mut value: Value) {
 pub fn selectors(text: &str) {
     let labels = serde_json::json!({"app": "web", "tier": "", "n": "5"});
     if let Ok(selector) = LabelSelector::parse(text) {
-        selector.matches(&labels);
+        selector.matches(|it| labels[it].as_str());
     }
     for kind in builtin::all() {
         if let Ok(selector) = FieldSelector::parse(text, kind) {

@@ -49,15 +49,11 @@ mod faults;
 #[doc(hidden)]
 pub mod fuzzing;
 
-pub use nico_apiserver_apply::{self as apply, patch};
-pub use nico_apiserver_schema as schema;
-pub use nico_apiserver_storage as storage;
-
 pub use access::{Authorization, SigningKeyError, TokenFileError};
 pub use identity::Identity;
 pub use router::Mutation;
 #[cfg(feature = "simulation")]
 pub use server::History;
 pub use server::{Builder, Server, StartError};
-pub use status::{Cause, Details, Status};
+pub use status::{Details, Status};
 pub use transport::{Addresses, Administrator, CertificateError, Interceptor, Next, OWN_NAME};

@@ -1,12 +1,13 @@
 //! Managed fields of each kind and endpoint: the arguments for [`nico_apiserver_apply`].
 
+use nico_objects::Cause;
 use serde_json::Value;
 
 use crate::clock;
 use crate::json_path;
 use crate::objects;
 use crate::registry::Kind;
-use crate::status::{Cause, Status};
+use crate::status::Status;
 use nico_apiserver_apply as apply;
 use nico_apiserver_apply::{ApplyError, ApplyRequest, TypeInfo, UpdateRequest};
 

@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use jiff::civil::Date;
+use nico_objects::Cause;
 use serde_json::Value;
 use tokio::net::TcpListener;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -21,7 +22,7 @@ use crate::faults::Faults;
 #[cfg(feature = "simulation")]
 use crate::faults::Window;
 use crate::state::Api;
-use crate::status::{Cause, Status};
+use crate::status::Status;
 use crate::transport::{
     CertificateError, Certificates, Connections, Interceptor, Listener, Mount, Pair, Responder,
     kubeconfig, server_config, usual_names,

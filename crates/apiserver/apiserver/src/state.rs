@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use nico_objects::Cause;
 use serde_json::Value;
 use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
@@ -12,7 +13,6 @@ use crate::metrics::Metrics;
 use crate::registry::{Kind, Registry};
 use crate::request::Request;
 use crate::request::path::ResourcePath;
-use crate::status::Cause;
 use nico_apiserver_storage::Storage;
 
 /// Everything that requests and controllers share.

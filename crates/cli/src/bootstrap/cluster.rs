@@ -118,7 +118,10 @@ impl Managed<'_> {
         loop {
             let cluster = clusters.get(self.name).await;
             let cluster = cluster.with_context(|| format!("cannot read the cluster at {url}"))?;
-            let reason = match kubeconfig::fetch(client, &cluster).await {
+            let reason = match kubeconfig::fetch(client, &cluster)
+                .await
+                .map(|it| it.text())
+            {
                 Err(nico_enrolment::Error::Refused(reason)) => reason,
                 fetched => return Ok(fetched?),
             };

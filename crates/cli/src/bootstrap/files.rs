@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use anyhow::bail;
 use nico_cluster_template::configure::{self, Status};
 use nico_cluster_template::{State as Folder, init, survey};
-use nico_gitops::words::count;
 use nico_sops::Keys;
+use nico_terminal::text::count;
 
 use super::progress::{Progress, State};
 use super::step::Step;

@@ -6,9 +6,8 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
+use nico_files::write_private;
 use nico_flux_bootstrap::Installation;
-use nico_gitops::words::count;
-use nico_runtime::files::write_private;
 use nico_sops::Keys;
 use nico_talos::bootstrap::logins::{self, Found, Login};
 use nico_talos::bootstrap::snapshot;
@@ -23,6 +22,7 @@ use nico_talos_plan::cluster::Machine;
 use nico_talos_plan::preview::Kind;
 use nico_talos_plan::{Cluster, Goal, Patience, Plan, Request};
 use nico_talos_repository::Repository;
+use nico_terminal::text::count;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 

@@ -92,7 +92,9 @@ async fn cluster(arguments: &Arguments, name: &str) -> anyhow::Result<()> {
         let api = management.api::<KubernetesCluster>();
         edits::annotate(&api, name, labels::SKIP_BACKUP, "true").await?;
     }
-    let published = nico_enrolment::kubeconfig::fetch(&management.client, &cluster).await;
+    let published = nico_enrolment::kubeconfig::fetch(&management.client, &cluster)
+        .await
+        .map(|it| it.text());
     record_confirmation(&management, &cluster).await?;
     delete(
         &management,

@@ -6,7 +6,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::{MaintenanceScope, RestartRequest};
 use nico_api::{KubernetesCluster, labels};
-use nico_clusters::plan::{restart, window};
+use nico_cluster_plan::plan::{restart, window};
 use nico_enrolment::edits;
 use serde_json::json;
 

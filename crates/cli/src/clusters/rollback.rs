@@ -9,7 +9,8 @@ use kube::runtime::wait::await_condition;
 use nico_api::kubernetes_cluster::conditions::SOURCE_RESOLVED;
 use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult, Rollback};
 use nico_api::{KubernetesCluster, condition};
-use nico_clusters::plan::rollback::{self, Proposal};
+use nico_cluster_plan::plan::rollback;
+use nico_cluster_plan::plan::rollback::Proposal;
 use nico_clusters::report::text::short;
 use nico_enrolment::edits;
 

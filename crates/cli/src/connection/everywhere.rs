@@ -44,7 +44,7 @@ impl Everywhere {
         if let Some(name) = cluster {
             let management = self.connection.open().await?;
             let cluster = management.cluster(name).await?;
-            let published = kubeconfig::fetch_checked(&management.client, &cluster).await?;
+            let published = kubeconfig::fetch(&management.client, &cluster).await?;
             let config = published.config().await.with_context(|| {
                 format!("cannot use the kubeconfig of {name}; run `nico status {name}`")
             })?;

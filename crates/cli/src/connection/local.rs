@@ -78,7 +78,7 @@ pub(super) async fn cluster_behind(client: &Client, config: &Config) -> Option<K
     let clusters = Api::<KubernetesCluster>::all(client.clone());
     let clusters = clusters.list(&kube::api::ListParams::default()).await;
     for cluster in clusters.iter().flatten() {
-        if let Ok(kubeconfig) = nico_enrolment::kubeconfig::fetch_checked(client, cluster).await
+        if let Ok(kubeconfig) = nico_enrolment::kubeconfig::fetch(client, cluster).await
             && let Ok(published) = kubeconfig.config().await
             && has_same_ca(&published, config)
         {

@@ -33,7 +33,7 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     for file in &arguments.age_key_file {
         // The error omits the path, in whose place a user may have given the key itself.
         let text = std::fs::read(file).context("cannot read the file in --age-key-file")?;
-        keys.extend(Identity::all(&String::from_utf8_lossy(&text)));
+        keys.extend(Identity::all(&nico_yaml::decode(&text)?));
     }
     let ssh_key = arguments
         .ssh_key

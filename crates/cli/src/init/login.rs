@@ -46,7 +46,8 @@ impl Arguments {
         }
         // The variable may be meant for another repository, so it is only sent to a URL on the command line.
         let is_http = url
-            .is_some_and(|it| matches!(it.as_str().split_once("://"), Some(("http" | "https", _))));
+            .and_then(GitUrl::location)
+            .is_some_and(|it| it.scheme().starts_with("http"));
         let of_environment = std::env::var(TOKEN_VARIABLE).ok();
         let of_environment = of_environment.filter(|it| is_http && !it.trim().is_empty());
         let token = file(self.git_token_file)?.or(of_environment);
@@ -64,7 +65,9 @@ impl Arguments {
 /// The errors do not repeat a path that does not exist, because the user may have passed the secret itself.
 fn text_of(path: &Path) -> anyhow::Result<String> {
     let bytes = fs::read(path).context("cannot read the file with the Git credentials")?;
-    let text = nico_yaml::decode(bytes).filter(|it| !it.trim().is_empty());
+    let text = nico_yaml::decode(&bytes)
+        .ok()
+        .filter(|it| !it.trim().is_empty());
     let text =
         text.with_context(|| format!("cannot use {}: it is empty or not text", path.display()))?;
     Ok(text.replace("\r\n", "\n"))

@@ -18,8 +18,13 @@ pub(super) struct Arguments {
 
 impl Arguments {
     /// Returns `None` if the webhook is off.
-    pub(super) fn settings(self, namespace: &str) -> Option<Settings> {
+    pub(super) fn settings(
+        self,
+        issuer: nico_admission::Issuer,
+        namespace: &str,
+    ) -> Option<Settings> {
         Some(Settings {
+            issuer,
             configuration: self.admission_webhook?,
             namespace: namespace.to_owned(),
             endpoint: self.admission_port.into(),

@@ -203,23 +203,9 @@ impl From<CollectGarbage> for nico_machines::configuration::GarbageCollection {
 /// not even start.
 fn memory(text: &str) -> Result<u64, String> {
     const LEAST: u64 = 128 << 20;
-    const SUFFIXES: [(&str, u64); 6] = [
-        ("Ki", 1 << 10),
-        ("Mi", 1 << 20),
-        ("Gi", 1 << 30),
-        ("k", 1_000),
-        ("M", 1_000_000),
-        ("G", 1_000_000_000),
-    ];
-    let (number, factor) = SUFFIXES
-        .iter()
-        .find_map(|(suffix, factor)| Some((text.strip_suffix(suffix)?, *factor)))
-        .unwrap_or((text, 1));
-    let digits = number.bytes().all(|byte| byte.is_ascii_digit());
-    let bytes = number.parse::<u64>().ok().filter(|_| digits);
-    bytes
-        .and_then(|number| number.checked_mul(factor))
-        .filter(|bytes| *bytes >= LEAST)
+    nico_objects::quantity::number(text)
+        .filter(|bytes| (LEAST as f64..i64::MAX as f64).contains(bytes))
+        .map(|bytes| bytes as u64)
         .ok_or_else(|| {
             "expected a size of at least 128Mi, in bytes or with the suffix Ki, Mi, Gi, k, M or G"
                 .to_owned()
@@ -233,20 +219,10 @@ mod tests {
     #[test]
     fn a_size_of_memory_is_bytes_or_has_a_suffix() {
         assert_eq!(memory("4Gi"), Ok(4 << 30));
-        assert_eq!(memory("512Mi"), Ok(512 << 20));
+        assert_eq!(memory("1.5Gi"), Ok(1536 << 20));
         assert_eq!(memory("200M"), Ok(200_000_000));
         assert_eq!(memory("1073741824"), Ok(1 << 30));
-        for bad in [
-            "",
-            "4",
-            "1Mi",
-            "4GB",
-            "-4Gi",
-            "+4Gi",
-            "4 Gi",
-            "1.5Gi",
-            "99999999999999Gi",
-        ] {
+        for bad in ["", "4", "1Mi", "4GB", "-4Gi", "4 Gi", "99999999999999Gi"] {
             assert!(memory(bad).is_err(), "{bad}");
         }
     }

@@ -6,7 +6,7 @@ use anyhow::Context;
 use clap::Args;
 use nico_runtime::shutdown::{self, SecondSignal};
 use nico_runtime::telemetry;
-use nico_sandbox::netmaker::NetmakerServer;
+use nico_simulated_netmaker::NetmakerServer;
 
 #[derive(Args)]
 pub(super) struct Arguments {

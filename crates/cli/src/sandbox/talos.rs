@@ -7,8 +7,8 @@ use anyhow::{Context, ensure};
 use clap::Args;
 use nico_runtime::shutdown::{self, SecondSignal};
 use nico_runtime::telemetry;
-use nico_sandbox::flux::Flux;
-use nico_sandbox::talos::{Cluster, FaultFile, Options, PLAIN_SCHEMATIC, Violation};
+use nico_simulated_cluster::flux::Flux;
+use nico_simulated_cluster::talos::{Cluster, FaultFile, Options, PLAIN_SCHEMATIC, Violation};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::duration::duration;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, bail, ensure};
 use clap::Args;
-use nico_runtime::files::write_private;
+use nico_files::write_private;
 use nico_server::{BACKUP_PATH, Backup, restore};
 
 use super::{Data, Keys};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use clap::{Subcommand, ValueEnum};
 use k8s_openapi::jiff::Timestamp;
-use nico_runtime::files::write_private;
+use nico_files::write_private;
 use nico_server::access::{AccessClient, Issued, Revocation, State};
 use nico_server::login;
 use nico_terminal::tree::{self, Branch, Span, Tone};

@@ -19,7 +19,7 @@ use nico_api::{
 use nico_clusters::Settings;
 use nico_clusters::report::snapshot::{Scope, Snapshot};
 use nico_clusters::report::{plan_report, read, status, text};
-use nico_runtime::files::write_private;
+use nico_files::write_private;
 use nico_runtime::{redaction, telemetry};
 use nico_terminal::tree::Line;
 use serde_json::json;

@@ -151,7 +151,7 @@ async fn spec_of_clusters(
 fn signing_keys(file: &Path) -> anyhow::Result<Vec<String>> {
     let name = file.display();
     let bytes = fs::read(file).with_context(|| format!("cannot read {name}"))?;
-    let text = nico_yaml::decode(bytes).unwrap_or_default();
+    let text = nico_yaml::decode(&bytes).map_err(|it| it.in_file(&name.to_string()))?;
     let lines = text
         .lines()
         .map(str::trim)

@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use clap::Args;
+use nico_sops::Keys;
 use nico_talos::kubernetes::{Access, Kubernetes};
 use nico_talos::observe::Observer;
 use nico_talos_api::{Address, Context, Credentials, Dialer};
 use nico_talos_plan::{Goal, Request};
-use nico_talos_repository::{self as repository, Keys, Repository};
+use nico_talos_repository as repository;
+use nico_talos_repository::Repository;
 
 use crate::connection::{self, Api};
 use crate::talosconfig::Talosconfig;

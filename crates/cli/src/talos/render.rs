@@ -6,9 +6,10 @@ use std::process::ExitCode;
 
 use anyhow::{Context, ensure};
 use clap::Args;
-use nico_runtime::files::write_private;
+use nico_files::write_private;
+use nico_sops::Keys;
 use nico_talos_config::Version;
-use nico_talos_repository::{Keys, Repository};
+use nico_talos_repository::Repository;
 use nico_terminal::text::printable;
 
 use super::access::resolve_names;

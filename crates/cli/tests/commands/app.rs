@@ -10,8 +10,8 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use nico_sandbox::registry::TestChart;
-use nico_sandbox::tools::skip;
+use nico_requirements::skip;
+use nico_simulated_registry::TestChart;
 use serde_json::Value;
 use tempfile::TempDir;
 

@@ -7,8 +7,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::process::{Command, Output};
 
-use nico_sandbox::registry::{Fault, Options, Registry, TestChart};
-use nico_sandbox::tools;
+use nico_simulated_registry::{Fault, Options, Registry, TestChart};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -377,7 +376,7 @@ async fn a_pin_is_judged_by_the_version_that_flux_would_take() {
 
 #[test]
 fn every_release_of_a_real_repository_has_its_pin() {
-    let Some(root) = tools::shared_or_skip("gitops/anton-2025-06") else {
+    let Some(root) = nico_requirements::shared_or_skip("gitops/anton-2025-06") else {
         return;
     };
     let site = Site::new();

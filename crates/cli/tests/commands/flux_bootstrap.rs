@@ -10,8 +10,8 @@ use nico_flux_bootstrap::{
     Error, Installation, Mirror, Options, Outcome, Target, charts, pending_charts, pending_secrets,
     ready, secrets,
 };
-use nico_sandbox::flux::{self, Flux};
-use nico_sandbox::tools;
+use nico_simulated_cluster::flux;
+use nico_simulated_cluster::flux::Flux;
 use nico_sops::{Identity, KeyKind, Keys, Rules};
 use nico_testbed::{ControlPlane, eventually};
 use rustix::process::{Pid, Signal, kill_process};
@@ -42,7 +42,7 @@ impl Bed {
     /// None without `helm`.
     async fn start() -> Option<Self> {
         if Command::new("helm").arg("version").output().is_err() {
-            tools::skip("there is no helm on the PATH");
+            nico_requirements::skip("there is no helm on the PATH");
             return None;
         }
         let plane = ControlPlane::start().await.unwrap();
@@ -390,7 +390,7 @@ fn git(folder: &Path, arguments: &str) {
 async fn a_kubernetes_cluster_gets_flux_from_its_spec_and_the_command_line() {
     let missing = flux::missing_programs();
     if !missing.is_empty() {
-        return tools::skip(&format!("not on the PATH: {}", missing.join(", ")));
+        return nico_requirements::skip(&format!("not on the PATH: {}", missing.join(", ")));
     }
     let Some(bed) = Bed::start().await else {
         return;

@@ -5,7 +5,6 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use nico_sandbox::tools;
 use nico_testbed::manual::{self, ROOT};
 
 const PAGE: &str = "docs/talos/from-cluster-template.md";
@@ -27,7 +26,7 @@ fn tasks_and_scripts(markdown: &str) -> BTreeSet<String> {
 /// Uses the guide of wcygan/anton, a real repository created from the template.
 #[test]
 fn every_task_and_script_of_a_real_repository_has_an_equivalent() {
-    let Some(guide) = tools::shared_or_skip("brief/anton-guide.md") else {
+    let Some(guide) = nico_requirements::shared_or_skip("brief/anton-guide.md") else {
         return;
     };
     let guide = fs::read_to_string(guide).unwrap();

@@ -8,7 +8,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use nico_chart_registry::{Client, Error, Options, Source};
-use nico_sandbox::registry::{self, Fault, Registry, TestChart};
+use nico_simulated_registry as registry;
+use nico_simulated_registry::{Fault, Registry, TestChart};
 use tempfile::TempDir;
 
 /// `me:hunter2` in Base64.

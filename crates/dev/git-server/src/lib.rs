@@ -142,11 +142,6 @@ impl GitServer {
         self.count("/info/refs")
     }
 
-    /// How many requests for objects, or for references by their prefix, were answered.
-    pub fn uploads(&self) -> usize {
-        self.count("/git-upload-pack")
-    }
-
     /// How often somebody who may asked for the content of files in Git LFS.
     pub fn large_file_lookups(&self) -> usize {
         self.count("/info/lfs/objects/batch")

@@ -22,7 +22,7 @@ pub fn skip(why: &str) {
 ///
 /// # Panics
 /// When no script counts the skipped tests.
-pub fn skip_unpackaged(why: &str) {
+pub(crate) fn skip_unpackaged(why: &str) {
     let Some(path) = env::var_os("NICO_SKIPPED") else {
         panic!(
             "this test cannot run: {why}; ./scripts/test installs what it can, and lists what it skips"

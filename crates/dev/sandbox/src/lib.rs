@@ -19,7 +19,7 @@
 //! are in the `nico-simulated-*` crates.
 
 mod command;
-pub mod containers;
+mod containers;
 mod control_group;
 mod daemon;
 mod demo;
@@ -45,12 +45,4 @@ pub use command::CommandError;
 pub use demo::{DemoError, DemoOptions, Kubernetes, UpOptions, demo, up};
 pub use k0s::{K0sError, k0s};
 pub use k3s::{K3sError, k3s, rke2};
-#[cfg(feature = "flux")]
-pub use nico_simulated_cluster::flux;
-#[cfg(feature = "talos")]
-pub use nico_simulated_cluster::talos;
-#[cfg(feature = "netmaker")]
-pub use nico_simulated_netmaker as netmaker;
-#[cfg(feature = "registry")]
-pub use nico_simulated_registry as registry;
 pub use sandbox::{FIVE_HOSTS, Sandbox, SandboxError, clean};

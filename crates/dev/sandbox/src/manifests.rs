@@ -18,7 +18,7 @@ machineSelector:
 pub const KEY_SECRET: &str = "machine-key";
 
 /// Name of the cluster, as the examples have it.
-pub const CLUSTER_NAME: &str = "home";
+pub(crate) const CLUSTER_NAME: &str = "home";
 
 /// The five machines of `examples/machines.yaml`, at the addresses of the sandbox.
 pub fn machines(sandbox: &Sandbox) -> String {
@@ -47,13 +47,13 @@ pub fn kubeadm_cluster(sandbox: &Sandbox) -> String {
 }
 
 /// The same cluster for the [real k3s](crate::real_k3s), with timeouts that suit an audience.
-pub fn real_k3s_cluster(sandbox: &Sandbox) -> String {
+pub(crate) fn real_k3s_cluster(sandbox: &Sandbox) -> String {
     let rollout = "rollout: {nodeReadyTimeout: 90s, minHealthyTime: 5s}";
     format!("{}  {rollout}\n", cluster(sandbox))
 }
 
 /// The same cluster with other roles: both workers are control planes, and two control planes workers.
-pub fn exchanged_cluster(sandbox: &Sandbox) -> String {
+pub(crate) fn exchanged_cluster(sandbox: &Sandbox) -> String {
     exchange(&cluster(sandbox))
 }
 

@@ -91,7 +91,7 @@ impl Sandbox {
     ///
     /// # Errors
     /// When the base image or the boot files cannot be written.
-    pub fn enable_containers(
+    pub(crate) fn enable_containers(
         &mut self,
         containers: &Containers,
     ) -> Result<&Preparation, SandboxError> {

@@ -2,8 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-pub(crate) use nico_requirements::directories;
-pub use nico_requirements::{find, shared_or_skip, skip, skip_unpackaged};
+use nico_requirements::find;
 
 /// Programs and the Debian packages that have them.
 const PROGRAMS: &[(&str, &str)] = &[

@@ -97,7 +97,6 @@ impl Fault {
 pub struct FaultRule {
     method: Option<Method>,
     path: String,
-    skip: u32,
     times: Option<u32>,
     fault: Fault,
 }
@@ -108,7 +107,6 @@ impl FaultRule {
         Self {
             method: None,
             path: path.into(),
-            skip: 0,
             times: None,
             fault,
         }
@@ -118,13 +116,6 @@ impl FaultRule {
     #[must_use]
     pub fn on(mut self, method: Method) -> Self {
         self.method = Some(method);
-        self
-    }
-
-    /// The first few pass.
-    #[must_use]
-    pub fn after(mut self, requests: u32) -> Self {
-        self.skip = requests;
         self
     }
 
@@ -165,10 +156,6 @@ impl Faults {
             };
             let index = rules.iter().position(is_meant)?;
             let rule = rules.get_mut(index)?;
-            if rule.skip > 0 {
-                rule.skip -= 1;
-                return None;
-            }
             let fault = rule.fault.clone();
             if let Some(left) = &mut rule.times {
                 *left = left.saturating_sub(1);

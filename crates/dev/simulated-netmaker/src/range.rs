@@ -1,35 +1,22 @@
 //! Ranges as Go's `net.ParseCIDR` takes them and writes them back.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::IpAddr;
+
+use ipnet::IpNet;
 
 /// The network of `text`, in canonical form.
 ///
 /// # Errors
 /// The text that Go has for it.
 pub(super) fn normalize(text: &str) -> Result<String, String> {
-    parse(text).ok_or_else(|| format!("invalid CIDR address: {text}"))
-}
-
-fn parse(text: &str) -> Option<String> {
-    let (address, length) = text.split_once('/')?;
-    if length.is_empty() || !length.bytes().all(|byte| byte.is_ascii_digit()) {
-        return None;
-    }
-    let length: u32 = length.parse().ok()?;
-    match address.parse::<IpAddr>().ok()? {
-        IpAddr::V4(address) => {
-            let host_bits = 32_u32.checked_sub(length)?;
-            let mask = u32::MAX.checked_shl(host_bits).unwrap_or(0);
-            let network = Ipv4Addr::from(u32::from(address) & mask);
-            Some(format!("{network}/{length}"))
-        }
-        IpAddr::V6(address) => {
-            let host_bits = 128_u32.checked_sub(length)?;
-            let mask = u128::MAX.checked_shl(host_bits).unwrap_or(0);
-            let network = Ipv6Addr::from(u128::from(address) & mask);
-            Some(format!("{network}/{length}"))
-        }
-    }
+    // `ipnet` alone would accept leading zeros.
+    let address = text
+        .split_once('/')
+        .and_then(|it| it.0.parse::<IpAddr>().ok());
+    let network = address
+        .and(text.parse::<IpNet>().ok())
+        .map(|it| it.trunc().to_string());
+    network.ok_or_else(|| format!("invalid CIDR address: {text}"))
 }
 
 #[cfg(test)]

@@ -27,7 +27,7 @@ use real::Real;
 pub use waiting::{eventually, poll, within};
 
 /// The folder with the binaries to test against, as the ecosystem's other tools have it.
-pub const ASSETS: &str = "KUBEBUILDER_ASSETS";
+pub(crate) const ASSETS: &str = "KUBEBUILDER_ASSETS";
 
 /// A control plane does not start.
 #[derive(Debug, thiserror::Error)]

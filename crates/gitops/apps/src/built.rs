@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use nico_chart_registry::{Constraint, Version};
 use nico_gitops::Repository;
 use nico_gitops::graph::{Graph, HELM_GROUP, Kustomization};
 use nico_gitops::kustomize::Object;
 use nico_gitops::source::Location;
 use nico_gitops::yaml::Node;
+use nico_versions::{Constraint, Version};
 
 use crate::request::AppName;
 use crate::survey::app_of;

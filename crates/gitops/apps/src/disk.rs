@@ -2,10 +2,11 @@
 //!
 //! The plan goes into a journal first, which is removed after the last file. A run that finds one completes it.
 
-use std::fs::{self, File, Permissions, TryLockError};
-use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::PermissionsExt;
+use std::fs::{self, File, TryLockError};
+use std::io::{self, ErrorKind};
 use std::path::{Component, Path, PathBuf};
+
+use nico_files::{PARTIAL, Prepared, Readers};
 
 use crate::draft::Change;
 use crate::error::Error;
@@ -13,8 +14,6 @@ use crate::plan::Plan;
 
 /// The plan that is being written, in the repository's root.
 pub const JOURNAL: &str = ".nico-app-new.journal";
-/// The name of each file until it is whole.
-const PARTIAL: &str = ".nico-partial-app";
 
 /// The root of a repository, locked against another run.
 #[derive(Debug)]
@@ -140,29 +139,25 @@ fn revert(path: &Path, change: &Change) -> io::Result<()> {
 
 /// Writes a file whole. One that is replaced keeps its mode.
 fn put(path: &Path, content: &[u8], may_replace: bool) -> io::Result<()> {
-    let folder = path.parent().unwrap_or(path);
-    // A killed run may have left it.
-    fs::remove_file(folder.join(PARTIAL)).ok();
-    let mut partial = tempfile::Builder::new()
-        .prefix(PARTIAL)
-        .rand_bytes(0)
-        .permissions(Permissions::from_mode(0o666))
-        .tempfile_in(folder)?;
-    if let Ok(old) = fs::metadata(path) {
-        partial.as_file().set_permissions(old.permissions())?;
+    // A killed run may have left one.
+    for entry in fs::read_dir(path.parent().unwrap_or(path))?.flatten() {
+        if entry.file_name().to_string_lossy().starts_with(PARTIAL) {
+            fs::remove_file(entry.path())?;
+        }
     }
-    partial.write_all(content)?;
-    partial.as_file().sync_all()?;
+    let prepared = Prepared::new(path, content, Readers::Same)?;
     if may_replace {
-        partial.persist(path)?;
+        prepared.replace()
     } else {
-        partial.persist_noclobber(path)?;
+        prepared.create()
     }
-    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs::Permissions;
+    use std::os::unix::fs::PermissionsExt;
+
     use super::*;
 
     fn plan(changes: &[(&str, Option<&str>)]) -> Plan {

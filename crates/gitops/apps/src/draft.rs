@@ -32,7 +32,7 @@ pub struct Change {
 impl Change {
     /// The text that the file gets.
     pub fn text(&self) -> String {
-        nico_yaml::decode(self.after.clone()).unwrap_or_default()
+        nico_yaml::decode(&self.after).unwrap_or_default()
     }
 }
 

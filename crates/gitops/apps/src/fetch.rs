@@ -1,6 +1,7 @@
 //! The choice of a version, and its chart.
 
-use nico_chart_registry::{Chart, Client, Constraint, Listed, Source};
+use nico_chart_registry::{Chart, Client, Source};
+use nico_versions::{Constraint, Listed};
 
 use crate::error::Error;
 

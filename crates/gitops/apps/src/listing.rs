@@ -19,7 +19,8 @@ pub(crate) fn add(
     path: &str,
     style: Style,
 ) -> Result<Vec<u8>, &'static str> {
-    let mut text = decode(file.to_vec()).ok_or("the file is neither UTF-8 nor UTF-16")?;
+    let mut text = decode(file)
+        .map_err(|_| "the file is not valid UTF-8; run `nico gitops check` to see where")?;
     if text.contains('\r') && !text.contains('\n') {
         return Err("its lines end with CR alone; save it with LF or CRLF");
     }
@@ -181,7 +182,7 @@ mod tests {
                 let before = encode_like(&[parts[0], parts[2]].concat(), mark);
                 let expected = encode_like(&parts.concat(), mark);
                 let after = add(&before, "resources", "m", Style::default()).expect(case);
-                assert_eq!(decode(after.clone()), decode(expected.clone()));
+                assert_eq!(decode(&after), decode(&expected));
                 assert_eq!(after, expected);
                 assert_eq!(add(&after, "resources", "m", Style::default()), Ok(after));
             }
@@ -197,7 +198,7 @@ mod tests {
             ),
             (b"resources: a\n", "cannot be extended"),
             (b"resources: [a\n", "has errors"),
-            (b"# caf\xe9\n", "neither"),
+            (b"# caf\xe9\n", "not valid UTF-8"),
             (b"resources:\r- a\r", "CR alone"),
         ] {
             let why = add(file, "resources", "m", Style::default()).unwrap_err();

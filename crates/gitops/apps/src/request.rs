@@ -144,11 +144,7 @@ impl fmt::Display for AppName {
 }
 
 pub(crate) fn is_label(text: &str) -> bool {
-    let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-    (1..=LONGEST_LABEL).contains(&text.len())
-        && text.bytes().all(is_allowed)
-        && !text.starts_with('-')
-        && !text.ends_with('-')
+    nico_objects::names::label(text).is_empty()
 }
 
 /// The source in the URL of a chart, and the version if the URL has one.

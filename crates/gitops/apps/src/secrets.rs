@@ -341,8 +341,7 @@ fn given_values(wish: &Secret) -> Result<Vec<(String, String)>, Error> {
         return Ok(Vec::new());
     };
     let refuse = |why: String| Error::Request(format!("--secret-values: {why}"));
-    let text = nico_yaml::decode(bytes.clone())
-        .ok_or_else(|| refuse("it is neither UTF-8 nor UTF-16".into()))?;
+    let text = nico_yaml::decode(bytes).map_err(|it| refuse(it.to_string()))?;
     let mut values: Vec<(String, String)> = Vec::new();
     for (number, line) in (1..).zip(text.lines()) {
         if line.trim().is_empty() || line.starts_with('#') {

@@ -351,19 +351,10 @@ fn resources(defaults: &Value) -> Value {
 }
 
 fn mebibytes(quantity: &Value) -> Option<f64> {
-    let Some(text) = quantity.as_str() else {
-        return Some(quantity.as_f64()? / MEBIBYTE);
-    };
-    let number = text.trim_end_matches(|it: char| it.is_ascii_alphabetic());
-    let bytes = match &text[number.len()..] {
-        "" => 1.0,
-        "M" => 1e6,
-        "G" => 1e9,
-        "Mi" => MEBIBYTE,
-        "Gi" => MEBIBYTE * 1024.0,
-        _ => return None,
-    };
-    Some(number.parse::<f64>().ok()? * bytes / MEBIBYTE)
+    let bytes = quantity
+        .as_str()
+        .map_or(quantity.as_f64(), nico_objects::quantity::number);
+    Some(bytes? / MEBIBYTE)
 }
 
 #[cfg(test)]

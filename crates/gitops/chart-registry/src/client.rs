@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use nico_versions::Listed;
+
 use crate::chart::Chart;
 use crate::error::Error;
 use crate::http::Transport;
@@ -15,7 +17,6 @@ use crate::options::Options;
 use crate::repository::Repository;
 use crate::source::Source;
 use crate::url::Url;
-use crate::version::Listed;
 use crate::{digest, folder};
 
 /// A client for the run of one command.

@@ -1,19 +1,16 @@
 //! YAML and JSON as Helm reads them.
 
-use nico_yaml::scalar;
+use nico_yaml::{Normalized, scalar};
 use serde_json::{Map, Value};
 use serde_saphyr::Error;
 use serde_saphyr::granit_parser::{self, Event, Parser};
 use serde_saphyr::options::{DuplicateKeyPolicy, NonFiniteFloatPolicy};
 
-/// The bytes that are parsed again and again for one text, before it counts as wrong.
-const MOST_WORK: usize = 16 << 20;
-
 type Parsed = Result<Vec<Value>, Error>;
 
 /// UTF-8, or UTF-16 with a byte order mark, without the mark.
 pub(crate) fn decode(bytes: &[u8]) -> Result<String, String> {
-    nico_yaml::decode(bytes.to_vec()).ok_or_else(|| "it is neither UTF-8 nor UTF-16".to_owned())
+    nico_yaml::decode(bytes).map_err(|it| it.to_string())
 }
 
 /// The documents of a text in YAML 1.1, without empty ones. As in Helm, `yes` is true, `0644` is octal, and of two
@@ -81,17 +78,11 @@ fn with_booleans(text: &str) -> String {
 }
 
 fn loosely(text: &str, parse: fn(&str) -> Parsed) -> Result<Vec<Value>, String> {
-    let (mut text, mut work) = (text.trim_start_matches('\u{feff}').to_owned(), 0);
-    loop {
-        let error = match parse(&text) {
-            Ok(documents) => return Ok(documents),
-            Err(error) => error,
-        };
-        work += text.len();
-        if work > MOST_WORK || loosen(&mut text, &error).is_none() {
-            return Err(cause(&error));
-        }
-    }
+    let parsed = parse(text).or_else(|error| match error {
+        Error::Budget { .. } => Err(error),
+        _ => parse(Normalized::of(text).text()),
+    });
+    parsed.map_err(|error| cause(&error))
 }
 
 fn cause(error: &Error) -> String {
@@ -102,20 +93,6 @@ fn cause(error: &Error) -> String {
         Error::ExternalMessage { msg, .. } => format!("{place} is not valid YAML: {msg}"),
         _ => format!("{place} is not valid YAML"),
     }
-}
-
-/// Adds the space before a comment, which YAML demands and Go's parser does without. None for any other error.
-fn loosen(text: &mut String, error: &Error) -> Option<()> {
-    if !error.to_string().contains("comments must be separated") {
-        return None;
-    }
-    let place = error.location()?;
-    let before = usize::try_from(place.line()).ok()?.checked_sub(1)?;
-    let lines = text.split_inclusive('\n').take(before);
-    let start: usize = lines.map(str::len).sum();
-    let column = usize::try_from(place.column()).ok()?.checked_sub(1)?;
-    let (offset, letter) = text[start..].char_indices().nth(column)?;
-    (letter == '#').then(|| text.insert(start + offset, ' '))
 }
 
 fn strictly(text: &str) -> Parsed {

@@ -3,12 +3,13 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use nico_versions::{Listed, Version};
+
 use crate::chart::{Chart, LARGEST_CHART};
 use crate::digest;
 use crate::document::{self, text};
 use crate::error::Error;
 use crate::source::Source;
-use crate::version::{Listed, Version};
 
 /// `helm pull --untar --untardir A` puts a chart into `A/NAME`.
 const DEEPEST: usize = 2;

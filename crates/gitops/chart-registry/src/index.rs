@@ -6,10 +6,10 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use nico_versions::{Listed, Version};
 use serde_json::Value;
 
 use crate::document::{self, items, text};
-use crate::version::{Listed, Version};
 
 pub(crate) enum Index {
     /// The text, and the lines of each chart in it.

@@ -4,7 +4,6 @@
 //!
 //! - [`Client`] lists the versions of a [`Source`] and gets a [`Chart`]; [`Error`] tells the state of
 //!   a source that does not
-//! - [`Version`], [`Constraint`]: versions and ranges as Helm and Flux understand them
 //! - [`documents`], [`values()`], [`merge`]: YAML and values as Helm reads them
 //! - [`oci`], [`repository`] with [`index`], [`folder`]: the kinds of sources
 //! - [`login`]: tokens, and the credentials of Helm and Docker
@@ -12,7 +11,6 @@
 
 mod chart;
 mod client;
-mod constraint;
 mod digest;
 mod document;
 mod error;
@@ -26,13 +24,10 @@ mod options;
 mod repository;
 mod source;
 mod url;
-mod version;
 
 pub use chart::{Chart, ChartError};
 pub use client::Client;
-pub use constraint::Constraint;
 pub use document::{documents, merge, values};
 pub use error::Error;
 pub use options::Options;
 pub use source::Source;
-pub use version::{Listed, Version, VersionError};

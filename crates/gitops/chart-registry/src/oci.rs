@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use http::StatusCode;
+use nico_versions::{Listed, Version};
 use serde_json::Value;
 
 use crate::chart::LARGEST_CHART;
@@ -13,7 +14,6 @@ use crate::error::Error;
 use crate::http::{Answer, Transport, Wanted};
 use crate::login::{DOCKER_HUB, Logins};
 use crate::url::{Url, user_of, without_secrets};
-use crate::version::{Listed, Version};
 
 const CHART_LAYER: &str = "application/vnd.cncf.helm.chart.content.v1.tar+gzip";
 /// The type that Helm before 3.7 gave it.

@@ -1,12 +1,9 @@
-//! URLs of HTTP, and references relative to them (RFC 3986, section 5).
+//! URLs of HTTP, without the parts that may be secret.
 
 use std::fmt;
 
 use http::Uri;
-use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
-
-/// Characters that indexes have in file names, and that a request line must not have.
-const UNSAFE: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'`');
+use url::Position::{AfterPath, AfterPort, AfterQuery, BeforeHost};
 
 /// An absolute URL. It is shown without its query, which is often a signature.
 #[derive(Clone, PartialEq, Eq)]
@@ -23,42 +20,27 @@ pub(crate) struct Url {
 impl Url {
     /// Reads a URL of `http` or `https`. A user and a password in it are dropped.
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        let (scheme, rest) = text.trim().split_once("://")?;
-        let (is_tls, port) = match scheme.to_ascii_lowercase().as_str() {
-            "https" => (true, ":443"),
-            "http" => (false, ":80"),
-            _ => return None,
-        };
-        let (authority, rest) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
-        let host = authority.rsplit('@').next()?.to_ascii_lowercase();
-        let (path, query) = path_and_query(rest);
-        let url = Self {
-            is_tls,
-            host: host.strip_suffix(port).unwrap_or(&host).to_owned(),
-            path: without_dots(&path),
-            query,
-        };
-        let uri = url.uri()?;
-        let name = uri.host().filter(|name| !name.is_empty())?;
-        (name == url.host || uri.port().is_some()).then_some(url)
+        Self::of(&text.parse().ok()?)
     }
 
     /// The URL that a reference on this page means.
     pub(crate) fn join(&self, reference: &str) -> Option<Self> {
-        let reference = reference.trim();
-        let (path, query) = path_and_query(reference);
-        if path.contains("://") {
-            return Self::parse(reference);
-        }
-        if path.starts_with("//") {
-            return Self::parse(&format!("{}:{reference}", self.scheme()));
-        }
-        let path = match path.chars().next() {
-            None => self.path.clone(),
-            Some('/') => path,
-            Some(_) => format!("{}/{path}", self.path.rsplit_once('/')?.0),
+        Self::of(
+            &url::Url::parse(&self.to_string())
+                .ok()?
+                .join(reference)
+                .ok()?,
+        )
+    }
+
+    fn of(url: &url::Url) -> Option<Self> {
+        let parts = Self {
+            is_tls: url.scheme() == "https",
+            host: url[BeforeHost..AfterPort].to_owned(),
+            path: url.path().to_owned(),
+            query: url[AfterPath..AfterQuery].to_owned(),
         };
-        Self::parse(&format!("{}{path}{query}", self.origin()))
+        (parts.scheme() == url.scheme() && parts.uri().is_some()).then_some(parts)
     }
 
     /// Scheme, host and port: the unit that credentials are for.
@@ -80,25 +62,6 @@ impl fmt::Display for Url {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}{}", self.origin(), self.path)
     }
-}
-
-fn path_and_query(text: &str) -> (String, String) {
-    let text = text.split('#').next().unwrap_or_default();
-    let mut path = utf8_percent_encode(text, UNSAFE).to_string();
-    let query = path.split_off(path.find('?').unwrap_or(path.len()));
-    (path, query)
-}
-
-fn without_dots(path: &str) -> String {
-    let mut kept = Vec::new();
-    for segment in path.split('/').skip(1) {
-        match segment {
-            "." => {}
-            ".." => drop(kept.pop()),
-            _ => kept.push(segment),
-        }
-    }
-    format!("/{}", kept.join("/"))
 }
 
 /// `USER:PASSWORD` of a URL, still encoded.

@@ -18,7 +18,7 @@ impl Comments {
         let mut comments = Self::default();
         let mut open: Vec<(usize, String)> = Vec::new();
         let mut above = String::new();
-        for line in text.trim_start_matches('\u{feff}').lines() {
+        for line in text.lines() {
             let content = line.trim_start();
             if content.starts_with('#') {
                 let comment = content.trim_start_matches(['#', ' ', '\t']);

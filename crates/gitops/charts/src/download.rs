@@ -1,10 +1,11 @@
 //! Downloads of private charts for `nico gitops check --pull` and `nico gitops diff --pull`.
 
-use nico_chart_registry::{Chart, Client, Constraint, Error, Options, Source};
+use nico_chart_registry::{Chart, Client, Error, Options, Source};
 use nico_gitops::Repository;
 use nico_gitops::graph::Graph;
 use nico_gitops::render::helm::Downloader;
 use nico_gitops::render::{Remote, SecretRefs};
+use nico_versions::Constraint;
 
 use crate::logins::Logins;
 

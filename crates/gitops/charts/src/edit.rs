@@ -1,11 +1,12 @@
 //! The edits that move a pin, and the bytes of the files after them. Pure.
 
-use nico_chart_registry::{Listed, Source, Version};
+use nico_chart_registry::Source;
 use nico_gitops::Repository;
 use nico_gitops::graph::Clusters;
 use nico_gitops::load::RawFile;
 use nico_gitops::rules::bootstrap::helmfiles;
 use nico_gitops::source::{FileId, Location};
+use nico_versions::{Listed, Version};
 
 use crate::pins::{self, Pin, Wanted};
 use crate::spot::{self, Written};

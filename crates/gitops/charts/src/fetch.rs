@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use nico_chart_registry::{Chart, Client, Error, Listed, Source, Version};
+use nico_chart_registry::{Chart, Client, Error, Source};
+use nico_versions::{Listed, Version};
 use regex::Regex;
 
 use crate::pins::{Pin, Wanted};

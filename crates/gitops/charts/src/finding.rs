@@ -95,11 +95,6 @@ impl fmt::Display for Place {
 
 /// The first names of a list, and the number of the others.
 pub(crate) fn some_of(names: &[String]) -> String {
-    const SHOWN: usize = 6;
-    match names.split_at_checked(SHOWN) {
-        Some((first, rest)) if rest.len() > 1 => {
-            format!("{} and {} more", first.join(", "), rest.len())
-        }
-        _ => names.join(", "),
-    }
+    // "and 1 more" is no shorter than the name.
+    nico_terminal::text::list(names, if names.len() == 7 { 7 } else { 6 })
 }

@@ -1,9 +1,10 @@
 //! The verdict on one pin: a comparison for each of its releases, put together.
 
-use nico_chart_registry::{Chart, Listed};
+use nico_chart_registry::Chart;
 use nico_gitops::Repository;
 use nico_gitops::Severity::{Error, Info, Warning};
 use nico_gitops::yaml::Node;
+use nico_versions::Listed;
 use serde_json::Value;
 
 use crate::cluster;

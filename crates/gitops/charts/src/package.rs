@@ -1,6 +1,7 @@
 //! A chart, prepared for a comparison: its subcharts under the keys of their values, and what its templates read.
 
-use nico_chart_registry::{Chart, Constraint, merge};
+use nico_chart_registry::{Chart, merge};
+use nico_versions::Constraint;
 use serde_json::Value;
 
 use crate::comments::Comments;
@@ -57,7 +58,7 @@ impl Package {
         Self {
             chart: chart.clone(),
             subcharts,
-            comments: Comments::of(chart.text("values.yaml").unwrap_or_default()),
+            comments: Comments::of(&chart.text("values.yaml").unwrap_or_default()),
             reads,
         }
     }
@@ -90,7 +91,7 @@ impl Package {
 }
 
 /// The path and text of each file of a chart that is not one of a subchart.
-pub(crate) fn texts(chart: &Chart) -> impl Iterator<Item = (&str, &str)> {
+pub(crate) fn texts(chart: &Chart) -> impl Iterator<Item = (&str, String)> {
     let own = chart
         .files
         .keys()
@@ -105,7 +106,7 @@ fn add_templates(chart: &Chart, reads: &mut Reads) {
             || !path.ends_with(".md") && !path.ends_with("NOTES.txt") && text.contains(".Values")
     };
     for (_, text) in texts(chart).filter(|(path, text)| is_template(path, text)) {
-        reads.add(text);
+        reads.add(&text);
     }
     for library in chart
         .subcharts

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use nico_chart_registry::{Constraint, Source, Version};
+use nico_chart_registry::Source;
 use nico_gitops::Repository;
 use nico_gitops::graph::{Graph, HELM_GROUP, SOURCE_GROUP, source_name};
 use nico_gitops::kustomize::Object;
 use nico_gitops::render::SecretRefs;
 use nico_gitops::source::Location;
 use nico_gitops::yaml::Node;
+use nico_versions::{Constraint, Version};
 use serde::Serialize;
 
 use crate::cluster;

@@ -1,7 +1,7 @@
 //! The report for a person: a table of the pins, the findings of each, and what to do next.
 
 use nico_gitops::Severity;
-use nico_gitops::words::count;
+use nico_terminal::text::count;
 use nico_terminal::text::printable;
 use nico_terminal::tree::{self, Branch, Line, Span, Tone};
 

@@ -93,10 +93,8 @@ impl Values {
         merge(&mut self.tree, &values);
         let (start, has_lines) = start_of(repository, key, data);
         let mut own = Sources::default();
-        let file = own.add(
-            String::new(),
-            text.trim_start_matches('\u{feff}').to_owned(),
-        );
+        let text = nico_yaml::decode(text.as_bytes()).map_err(|it| it.to_string())?;
+        let file = own.add(String::new(), text);
         let place = |at| Place {
             line: start.line + (own.position(at).line - 1) * usize::from(has_lines),
             ..start.clone()

@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use nico_chart_registry::{Listed, Version};
+use nico_versions::{Listed, Version};
 
 /// The greatest step that is wanted, or one version.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

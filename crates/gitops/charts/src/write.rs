@@ -1,13 +1,13 @@
 //! `--write`: the pins that may move, and the files, each replaced as a whole.
 
 use std::fs;
-use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::io;
+use std::path::Path;
 
+use nico_files::{Prepared, Readers};
 use nico_gitops::Repository;
 use nico_gitops::Severity::{Error, Info, Warning};
 use nico_gitops::rules::bootstrap::helmfiles;
-use tempfile::NamedTempFile;
 
 use crate::edit::{self, Changed, Move};
 use crate::finding::{Finding, Place, Topic};
@@ -140,23 +140,17 @@ fn replace(root: &Path, files: &[Changed]) -> Result<(), WriteError> {
         let beside = beside.map_err(|error| WriteError::Prepare(file.path.clone(), error))?;
         prepared.push(beside.ok_or_else(|| WriteError::Changed(file.path.clone()))?);
     }
-    for (file, (new, target)) in files.iter().zip(prepared) {
-        new.persist(target)
-            .map_err(|error| WriteError::Replace(file.path.clone(), error.error))?;
+    for (file, new) in files.iter().zip(prepared) {
+        new.replace()
+            .map_err(|error| WriteError::Replace(file.path.clone(), error))?;
     }
     Ok(())
 }
 
-/// The new file and its destination; none if that is no longer what was read.
-fn prepare(path: &Path, file: &Changed) -> io::Result<Option<(NamedTempFile, PathBuf)>> {
-    let target = path.canonicalize()?;
-    if fs::read(&target)? != file.before {
-        return Ok(None);
-    }
-    let mut new = NamedTempFile::new_in(target.parent().unwrap_or(path))?;
-    new.write_all(&file.after)?;
-    new.as_file()
-        .set_permissions(fs::metadata(&target)?.permissions())?;
-    new.as_file().sync_all()?;
-    Ok(Some((new, target)))
+/// The new file; none if the old one is no longer what was read.
+fn prepare(path: &Path, file: &Changed) -> io::Result<Option<Prepared>> {
+    let is_as_read = fs::read(path)? == file.before;
+    is_as_read
+        .then(|| Prepared::new(path, &file.after, Readers::Same))
+        .transpose()
 }

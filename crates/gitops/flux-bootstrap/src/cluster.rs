@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client};
 use nico_api::KubernetesCluster;
-use nico_git::{CommitId, Credentials};
+use nico_api::names::CommitId;
+use nico_git::Credentials;
 use nico_runtime::causes;
 use nico_runtime::kubeconfig::CheckedKubeconfig;
 
@@ -215,12 +216,8 @@ fn text_of(path: &Path) -> Result<String, Error> {
     if read.map_err(|error| failed(&error.to_string()))? as u64 == MOST_BYTES {
         return Err(failed("it is 1 MiB or larger"));
     }
-    let text = nico_yaml::decode(bytes).ok_or_else(|| failed("it is not text"))?;
-    match text
-        .trim_start_matches('\u{feff}')
-        .replace("\r\n", "\n")
-        .trim()
-    {
+    let text = nico_yaml::decode(&bytes).map_err(|it| failed(&it.to_string()))?;
+    match text.replace("\r\n", "\n").trim() {
         "" => Err(failed("it is empty")),
         text => Ok(format!("{text}\n")),
     }

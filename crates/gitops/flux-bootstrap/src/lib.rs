@@ -30,5 +30,5 @@ pub use error::Error;
 pub use installation::{Installation, Outcome, Tell};
 pub use ready::ready;
 pub use secrets::{pending_secrets, secrets};
-pub use settings::{CHART_VERSION, Mirror, Settings};
+pub use settings::{Mirror, Settings};
 pub use target::Target;

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use nico_git::{CommitId, Credentials, Git, GitUrl};
+use nico_api::names::{CommitId, GitUrl};
+use nico_git::{Credentials, Git};
 use nico_health::report::redact::without_credentials;
 use serde_json::{Value, json};
 
@@ -14,7 +15,7 @@ use crate::manifest::Manifest;
 use crate::values;
 
 /// The version of the charts flux-operator and flux-instance, as in the starter.
-pub const CHART_VERSION: &str = "0.57.0";
+pub(crate) const CHART_VERSION: &str = "0.57.0";
 
 const CHARTS: &str = "oci://ghcr.io/controlplaneio-fluxcd/charts";
 

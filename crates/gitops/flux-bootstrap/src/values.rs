@@ -1,5 +1,6 @@
 //! Values of charts: parsed, merged and compared as Helm does it. Pure.
 
+use nico_chart_registry::merge;
 use nico_gitops::load;
 use nico_gitops::source::FileId;
 use nico_gitops::yaml::Node;
@@ -12,7 +13,7 @@ pub(crate) fn none() -> Value {
 
 /// The documents of a text. The error names a line and quotes nothing: the text may be secret.
 pub(crate) fn documents(text: &str) -> Result<Vec<Value>, String> {
-    let parsed = load::parse(FileId::default(), text.trim_start_matches('\u{feff}'));
+    let parsed = load::parse(FileId::default(), text);
     match parsed.findings.first() {
         Some(finding) => {
             let before = text.bytes().take(finding.location.start as usize);
@@ -33,21 +34,9 @@ pub(crate) fn parse(text: &str) -> Result<Value, String> {
         if !document.is_object() {
             return Err("the values are not a mapping".to_owned());
         }
-        merge(&mut values, document);
+        merge(&mut values, &document);
     }
     Ok(values)
-}
-
-/// Mappings are merged; everything else is replaced.
-pub(crate) fn merge(below: &mut Value, above: Value) {
-    match (below, above) {
-        (Value::Object(below), Value::Object(above)) => {
-            for (key, value) in above {
-                merge(below.entry(key).or_insert(Value::Null), value);
-            }
-        }
-        (below, above) => *below = above,
-    }
 }
 
 /// Sets one value as `--set PATH=TEXT` does: `a.b[0].c\.d`. Text in quotes stays text.

@@ -55,7 +55,7 @@ impl fmt::Display for Severity {
 }
 
 /// A file that cannot be read as text.
-pub static LOD001: Rule = Rule {
+pub(crate) static LOD001: Rule = Rule {
     id: "LOD001",
     title: "a file is readable: UTF-8, within the size limit, inside the repository",
     severity: Severity::Error,
@@ -65,7 +65,7 @@ pub static LOD001: Rule = Rule {
 };
 
 /// A document beyond what an API server takes.
-pub static LOD002: Rule = Rule {
+pub(crate) static LOD002: Rule = Rule {
     id: "LOD002",
     title: "a document stays within what an API server accepts",
     severity: Severity::Error,
@@ -75,7 +75,7 @@ pub static LOD002: Rule = Rule {
 };
 
 /// Invalid YAML, and duplicate keys.
-pub static FLX023: Rule = Rule {
+pub(crate) static FLX023: Rule = Rule {
     id: "FLX023",
     title: "a file is valid YAML without duplicate keys",
     severity: Severity::Error,
@@ -85,7 +85,7 @@ pub static FLX023: Rule = Rule {
 };
 
 /// A kustomization that kustomize refuses.
-pub static BLD001: Rule = Rule {
+pub(crate) static BLD001: Rule = Rule {
     id: "BLD001",
     title: "a kustomization builds",
     severity: Severity::Error,
@@ -95,7 +95,7 @@ pub static BLD001: Rule = Rule {
 };
 
 /// A feature of kustomize that this program does not support.
-pub static BLD002: Rule = Rule {
+pub(crate) static BLD002: Rule = Rule {
     id: "BLD002",
     title: "a kustomization uses only features that NICO supports",
     severity: Severity::Info,
@@ -105,7 +105,7 @@ pub static BLD002: Rule = Rule {
 };
 
 /// A `path` that does not exist.
-pub static FLX014: Rule = Rule {
+pub(crate) static FLX014: Rule = Rule {
     id: "FLX014",
     title: "the path of a Kustomization exists and is not empty",
     severity: Severity::Error,
@@ -115,7 +115,7 @@ pub static FLX014: Rule = Rule {
 };
 
 /// A missing file that a kustomization references, or an unreferenced file beside one.
-pub static FLX021: Rule = Rule {
+pub(crate) static FLX021: Rule = Rule {
     id: "FLX021",
     title: "the files that a kustomization lists exist, and the files beside it are listed",
     severity: Severity::Error,
@@ -125,7 +125,7 @@ pub static FLX021: Rule = Rule {
 };
 
 /// A remote base or resource.
-pub static FLX022: Rule = Rule {
+pub(crate) static FLX022: Rule = Rule {
     id: "FLX022",
     title: "a kustomization needs nothing from the network",
     severity: Severity::Info,
@@ -135,7 +135,7 @@ pub static FLX022: Rule = Rule {
 };
 
 /// A Kustomization whose cluster or whose files are not known.
-pub static FLX028: Rule = Rule {
+pub(crate) static FLX028: Rule = Rule {
     id: "FLX028",
     title: "the cluster and the files of a Kustomization are known",
     severity: Severity::Info,

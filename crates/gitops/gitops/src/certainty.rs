@@ -61,7 +61,7 @@ pub enum Doubt {
 
 impl Certainty {
     /// The highest severity of a finding with this certainty. An unproven one is a warning only while it is new.
-    pub fn ceiling(self) -> Severity {
+    pub(crate) fn ceiling(self) -> Severity {
         match self {
             Self::Proven => Severity::Error,
             Self::Unproven(Doubt::NotInRepository) => Severity::Warning,
@@ -72,7 +72,7 @@ impl Certainty {
 
 impl Doubt {
     /// The case in which the finding is wrong: a clause that follows "unless".
-    pub fn exception(self) -> &'static str {
+    pub(crate) fn exception(self) -> &'static str {
         match self {
             Self::GuessedRoot => "no cluster applies the file",
             Self::FailedBuild => "a build that fails now creates it",

@@ -1,24 +1,19 @@
 //! Durations in the format of Flux, a subset of Go's: `1h30m`, `1.5s`.
 
+use std::sync::LazyLock;
 use std::time::Duration;
+
+use regex::Regex;
+
+/// The pattern in Flux's CRDs.
+static FORM: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$").expect("the pattern is valid")
+});
 
 /// Parses a duration; none if Flux refuses it.
 pub fn parse(text: &str) -> Option<Duration> {
-    let mut rest = text;
-    let mut total = Duration::ZERO;
-    while !rest.is_empty() {
-        let digits = rest.find(|letter: char| letter != '.' && !letter.is_ascii_digit())?;
-        let number = &rest[..digits];
-        let has_ends = !number.starts_with('.') && !number.ends_with('.');
-        let number: f64 = number.parse().ok().filter(|_| has_ends)?;
-        rest = &rest[digits..];
-        let (unit, seconds) = [("ms", 0.001), ("s", 1.0), ("m", 60.0), ("h", 3600.0)]
-            .into_iter()
-            .find(|(unit, _)| rest.starts_with(unit))?;
-        rest = &rest[unit.len()..];
-        total = total.checked_add(Duration::try_from_secs_f64(number * seconds).ok()?)?;
-    }
-    (!text.is_empty()).then_some(total)
+    let duration = text.parse::<kube_core::Duration>().ok();
+    duration.filter(|_| FORM.is_match(text)).map(Duration::from)
 }
 
 #[cfg(test)]

@@ -67,7 +67,7 @@ impl Finding {
 
     /// Marks the finding as depending on something that the files do not show, which limits its severity.
     #[must_use]
-    pub fn unproven(mut self, doubt: Doubt) -> Self {
+    pub(crate) fn unproven(mut self, doubt: Doubt) -> Self {
         self.certainty = Certainty::Unproven(doubt);
         self.is_warning_if_new = self.severity.min(self.certainty.ceiling()) == Severity::Warning;
         self.severity = Severity::Info;
@@ -86,7 +86,7 @@ impl Finding {
     /// Marks a finding that stops no running cluster, but is rarely intended. It is information in a repository that
     /// has worked with it, and a warning in the change that introduces it.
     #[must_use]
-    pub fn warning_if_new(mut self) -> Self {
+    pub(crate) fn warning_if_new(mut self) -> Self {
         self.severity = Severity::Info;
         self.is_warning_if_new = true;
         self

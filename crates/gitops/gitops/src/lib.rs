@@ -15,8 +15,8 @@
 
 mod api_groups;
 pub mod baseline;
-pub mod catalogue;
-pub mod certainty;
+mod catalogue;
+mod certainty;
 pub mod check;
 pub mod config;
 pub mod diff;
@@ -38,9 +38,9 @@ pub mod report;
 pub mod rules;
 pub mod schema;
 pub mod secrecy;
-pub mod settings;
+mod settings;
 pub mod source;
-pub mod words;
+mod words;
 pub mod yaml;
 
 pub use config::Config;

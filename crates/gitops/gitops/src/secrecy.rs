@@ -58,7 +58,7 @@ pub fn secret_values(data: &Field) -> impl Iterator<Item = (&str, String)> {
 }
 
 /// True if a key suggests a confidential value.
-pub fn sounds_secret(key: &str) -> bool {
+pub(crate) fn sounds_secret(key: &str) -> bool {
     let key = key.to_lowercase();
     ["passw", "private", "secret", "token"]
         .iter()

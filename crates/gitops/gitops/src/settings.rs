@@ -145,7 +145,7 @@ impl Settings {
     }
 
     /// True if the namespace is in the tier `critical`.
-    pub fn is_critical(&self, namespace: &str) -> bool {
+    pub(crate) fn is_critical(&self, namespace: &str) -> bool {
         let mut tiers = self.tiers.iter();
         tiers.any(|tier| {
             tier.name == "critical" && tier.namespaces.iter().any(|known| known == namespace)

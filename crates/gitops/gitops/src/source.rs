@@ -126,7 +126,7 @@ impl Sources {
     }
 
     /// The line and column where `location` ends.
-    pub fn end_position(&self, location: Location) -> Position {
+    pub(crate) fn end_position(&self, location: Location) -> Position {
         self.position_of(location.file, location.end)
     }
 

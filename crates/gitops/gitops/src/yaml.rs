@@ -114,7 +114,7 @@ impl Node {
     }
 
     /// Changes the values of the fields, or the items.
-    pub fn for_each_child(&mut self, change: &mut dyn FnMut(&mut Node)) {
+    pub(crate) fn for_each_child(&mut self, change: &mut dyn FnMut(&mut Node)) {
         match &mut self.value {
             Value::Sequence(items) => items.iter_mut().for_each(change),
             Value::Mapping(fields) => fields.iter_mut().for_each(|field| change(&mut field.node)),
@@ -161,7 +161,7 @@ impl Node {
     }
 
     /// Mutable access to the node at the end of a path of keys.
-    pub fn path_mut(&mut self, path: &[&str]) -> Option<&mut Node> {
+    pub(crate) fn path_mut(&mut self, path: &[&str]) -> Option<&mut Node> {
         path.iter().try_fold(self, |node, key| node.get_mut(key))
     }
 
@@ -204,13 +204,13 @@ impl Node {
     }
 
     /// Removes the field at the end of a path and returns it.
-    pub fn remove_at(&mut self, path: &[&str]) -> Option<Field> {
+    pub(crate) fn remove_at(&mut self, path: &[&str]) -> Option<Field> {
         let (key, parents) = path.split_last()?;
         self.path_mut(parents)?.remove(key)
     }
 
     /// Sets the location of this node and of everything in it.
-    pub fn place_all(&mut self, at: Location) {
+    pub(crate) fn place_all(&mut self, at: Location) {
         self.at = at;
         match &mut self.value {
             Value::Sequence(items) => items.iter_mut().for_each(|item| item.place_all(at)),
@@ -243,7 +243,7 @@ impl Node {
     }
 
     /// The location of the first number that JSON cannot express: `.inf` or `.nan`.
-    pub fn not_in_json(&self) -> Option<Location> {
+    pub(crate) fn not_in_json(&self) -> Option<Location> {
         match &self.value {
             Value::Number(text) => number(text).is_string().then_some(self.at),
             Value::Sequence(items) => items.iter().find_map(Self::not_in_json),

@@ -32,6 +32,8 @@ pub struct Settings {
     pub namespace: String,
     /// The place where the webhook listens.
     pub endpoint: Endpoint,
+    /// The source of the certificate.
+    pub issuer: Issuer,
 }
 
 /// The source of the webhook's certificate.
@@ -52,12 +54,11 @@ pub enum Issuer {
 pub async fn serve(
     client: Client,
     settings: Settings,
-    issuer: Issuer,
     shutdown: CancellationToken,
 ) -> Result<SocketAddr, ListenError> {
     let (listener, address) = settings.endpoint.listen("the admission webhook").await?;
     let (sender, acceptor) = watch::channel(None);
-    let registration = Registration::new(client, &settings, issuer, sender);
+    let registration = Registration::new(client, &settings, sender);
     // `run` repeats the attempt, and reports its error.
     let _ = tokio::time::timeout(START_TIMEOUT, registration.reconcile()).await;
     let tasks = async move { tokio::join!(registration.run(), server::accept(listener, acceptor)) };

@@ -50,7 +50,6 @@ impl Registration {
     pub(crate) fn new(
         client: Client,
         settings: &Settings,
-        issuer: Issuer,
         acceptor: watch::Sender<Option<TlsAcceptor>>,
     ) -> Self {
         Self {
@@ -58,7 +57,7 @@ impl Registration {
             secrets: Api::namespaced(client, &settings.namespace),
             configuration: settings.configuration.clone(),
             secret: format!("{}-tls", settings.configuration),
-            issuer,
+            issuer: settings.issuer,
             acceptor,
         }
     }
@@ -188,18 +187,12 @@ mod tests {
         let plane = ControlPlane::start().await.unwrap();
         let client = plane.client().await.unwrap();
         let settings = Settings {
+            issuer: Issuer::Operator,
             configuration: "nico".to_owned(),
             namespace: "default".to_owned(),
             endpoint: 0.into(),
         };
-        let replica = || {
-            Registration::new(
-                client.clone(),
-                &settings,
-                Issuer::Operator,
-                watch::Sender::new(None),
-            )
-        };
+        let replica = || Registration::new(client.clone(), &settings, watch::Sender::new(None));
         let (first, second) = (replica(), replica());
         let (configurations, secrets) = (&first.configurations, &first.secrets);
         let install = async |host: &str| {

@@ -51,7 +51,6 @@ pub mod remediation;
 mod schema;
 pub mod settings;
 pub mod stored;
-mod unreadable;
 
 pub use etcd_backup::{EtcdBackup, EtcdBackupSpec, EtcdBackupStatus};
 pub use etcd_restore::{EtcdRestore, EtcdRestoreSpec, EtcdRestoreStatus};

@@ -6,6 +6,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use url::Url;
+
 /// The pattern of a DNS-1123 subdomain, the format of Kubernetes object names.
 pub const DNS_1123_SUBDOMAIN: &str =
     r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$";
@@ -94,6 +96,31 @@ impl GitUrl {
     pub fn is_file(&self) -> bool {
         self.0.starts_with("file://")
     }
+
+    /// The parts of the URL. See [`git_location`].
+    pub fn location(&self) -> Option<Url> {
+        git_location(&self.0)
+    }
+}
+
+/// Parses the address of a Git repository. `user@host:path` has the scheme `ssh`, and an absolute path the scheme `file`.
+/// Git knows no query or fragment, and might find another host in an address with one, so that has no location.
+pub fn git_location(text: &str) -> Option<Url> {
+    let url = match text.split_once(':') {
+        _ if text.starts_with('/') => Url::from_file_path(text).ok(),
+        Some((server, path)) if !path.starts_with("//") => {
+            format!("ssh://{server}/{}", path.trim_start_matches('/'))
+                .parse()
+                .ok()
+        }
+        _ => text.parse().ok(),
+    };
+    url.filter(|_| !text.contains(['?', '#', '\\']))
+}
+
+/// The host of a URL, without the brackets of an IPv6 address.
+pub fn host_of(url: &Url) -> &str {
+    url.host_str().unwrap_or_default().trim_matches(['[', ']'])
 }
 
 /// A reference to a flake output, as written in a spec.

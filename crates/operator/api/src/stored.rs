@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use serde::de::DeserializeOwned;
 
 use crate::labels;
-use crate::unreadable::Unreadable;
 
 /// The content of an annotation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +17,15 @@ pub enum Stored<T> {
     Valid(T),
     /// The annotation has something else.
     Unreadable(Unreadable),
+}
+
+/// An annotation whose value is not valid.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unreadable {
+    /// The annotation's name.
+    pub annotation: &'static str,
+    /// The parser's error.
+    pub cause: String,
 }
 
 /// A type that is stored in an annotation.

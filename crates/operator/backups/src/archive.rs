@@ -15,7 +15,7 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use jiff::Timestamp;
-pub(crate) use nico_cluster_plan::naming::incarnation;
+use nico_cluster_plan::naming::incarnation;
 use nico_distribution::TokenId;
 use serde::{Deserialize, Serialize};
 

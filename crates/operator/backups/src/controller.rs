@@ -6,12 +6,11 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use kube::ResourceExt;
-use kube::api::ListParams;
 use kube::core::DeserializeGuard;
 use kube::runtime::controller::Action;
 use kube::runtime::watcher::Config;
 use nico_api::{EtcdBackup, EtcdRestore, labels};
-use nico_runtime::clock;
+use nico_clock as clock;
 use nico_runtime::context::Context;
 use nico_runtime::shutdown::before_sync;
 
@@ -31,8 +30,14 @@ pub async fn run(context: Context, settings: Settings) {
     let environment = Arc::new(Environment::new(context, settings));
     let (environment, all) = (&environment, Config::default);
     let controllers = async {
-        wait_until_installed::<EtcdBackup>(environment).await;
-        wait_until_installed::<EtcdRestore>(environment).await;
+        environment
+            .context
+            .wait_for_kind::<DeserializeGuard<EtcdBackup>>()
+            .await;
+        environment
+            .context
+            .wait_for_kind::<DeserializeGuard<EtcdRestore>>()
+            .await;
         tokio::join!(
             control(environment, all(), |it, backup| Box::pin(
                 backup::reconcile(it, backup)
@@ -81,28 +86,4 @@ async fn control<K: Kind>(environment: &Arc<Environment>, config: Config, reconc
         .take_until(before_sync(context.shutdown.clone(), store))
         .for_each(|_| async {})
         .await;
-}
-
-/// Waits until the kind can be listed. The log says what is missing.
-async fn wait_until_installed<K: Kind>(environment: &Environment) {
-    let api = environment.context.any_api::<DeserializeGuard<K>>();
-    let mut logged = None;
-    loop {
-        let advice = match api.list(&ListParams::default().limit(1)).await {
-            Err(kube::Error::Api(status)) if status.code == 404 => {
-                "run: nico crds | kubectl apply -f -"
-            }
-            Err(kube::Error::Api(status)) if status.code == 403 => {
-                "upgrade the chart, or apply deploy/rbac.yaml"
-            }
-            _ => return,
-        };
-        if logged.replace(advice) != Some(advice) {
-            tracing::warn!(
-                "etcd backups are unavailable, because {}s cannot be listed; {advice}",
-                K::kind(&())
-            );
-        }
-        tokio::time::sleep(RETRY).await;
-    }
 }

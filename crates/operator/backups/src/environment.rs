@@ -165,5 +165,5 @@ pub(crate) async fn secret(client: &Client, namespace: &str, name: &str) -> Resu
 /// Returns the text of a key, without the line break that an editor adds.
 pub(crate) fn text_of(secret: &Secret, key: &str) -> Option<String> {
     let value = secret.data.as_ref()?.get(key)?;
-    Some(String::from_utf8_lossy(&value.0).trim().to_owned())
+    Some(encoding_rs::UTF_8.decode(&value.0).0.trim().to_owned())
 }

@@ -5,11 +5,11 @@ use std::io::{self, Write};
 use kube::{Client, ResourceExt};
 use nico_api::KubernetesCluster;
 use nico_api::etcd_backup::S3;
-use nico_runtime::clock;
+use nico_clock as clock;
+use nico_cluster_plan::naming::incarnation;
 use nico_sops::Identity;
 use serde_json::json;
 
-use crate::archive::incarnation;
 use crate::keys::Keys;
 use crate::ssh_keys::Authorized;
 use crate::storage::Repository;

@@ -7,8 +7,8 @@ use std::time::Duration;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
 use nico_api::EtcdBackup;
+use nico_files::PARTIAL;
 use nico_process::{Redactor, tail};
-use nico_runtime::files::PARTIAL;
 use nico_ssh::{Session, quote};
 use tokio::fs;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -45,7 +45,7 @@ pub async fn local_backups(client: &Client) -> kube::Result<Vec<LocalBackup>> {
         .list(&ListParams::default())
         .await?
         .items;
-    let now = nico_runtime::clock::now();
+    let now = nico_clock::now();
     all.sort_by_key(|it| it.rank(now));
     let local = all.iter().filter(|it| it.is_good()).filter_map(|backup| {
         let status = backup

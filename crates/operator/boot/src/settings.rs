@@ -1,7 +1,9 @@
 //! Writes facts as NixOS settings. Each function returns complete lines of a module.
 
+use ipnet::IpNet;
+
 use crate::declared::FileSystem;
-use crate::facts::{Address, Facts, Interface, Layer};
+use crate::facts::{Facts, Interface, Layer};
 
 /// Returns `text` as a Nix string. Control characters are left out, because the text is also shown in terminals.
 pub fn string(text: &str) -> String {
@@ -221,13 +223,19 @@ fn extlinux() -> Vec<String> {
 /// Sets the static addresses of an interface, and its routes other than the default route.
 pub fn addresses(interface: &Interface) -> Vec<String> {
     let prefix = format!("networking.interfaces.{}", string(&interface.name));
-    let fields = |it: Address| format!("address = \"{}\"; prefixLength = {};", it.ip, it.prefix);
+    let fields = |it: IpNet| {
+        format!(
+            "address = \"{}\"; prefixLength = {};",
+            it.addr(),
+            it.prefix_len()
+        )
+    };
     let mut lines = Vec::new();
     for (family, is_ipv4) in [("ipv4", true), ("ipv6", false)] {
         let addresses = interface
             .addresses
             .iter()
-            .filter(|it| it.ip.is_ipv4() == is_ipv4);
+            .filter(|it| it.addr().is_ipv4() == is_ipv4);
         let addresses: String = addresses
             .map(|it| format!("{{ {} }} ", fields(*it)))
             .collect();

@@ -7,6 +7,7 @@ mod node_edit;
 use k8s_openapi::jiff::Timestamp;
 use nico_api::kubernetes_cluster::Stop;
 use nico_api::names::MachineName;
+use nico_api::node_change::Failure;
 use nico_api::remediation::Record;
 use nico_api::{EtcdBackup, MachineOperation, NixosConfiguration};
 use nico_distribution::Tokens;
@@ -17,7 +18,6 @@ use crate::role::Role;
 
 pub use causes::{Cause, Need, NodeRemoval};
 pub use description::Description;
-pub use nico_api::node_change::Failure;
 pub use node_edit::NodeEdit;
 
 /// One idempotent change to the management cluster or the workload cluster.

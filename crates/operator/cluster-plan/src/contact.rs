@@ -12,7 +12,7 @@ pub const UNREACHABLE_TIMEOUT: SignedDuration = SignedDuration::from_secs(60);
 /// The time for which a cluster must be reachable again before the status of its Nodes is trusted.
 /// Kubernetes' node monitor grace period is 50 s, and starts only after the controller manager has
 /// elected a leader, which takes 17 s.
-pub const RECOVERY_GRACE_PERIOD: SignedDuration = SignedDuration::from_secs(90);
+pub(crate) const RECOVERY_GRACE_PERIOD: SignedDuration = SignedDuration::from_secs(90);
 
 /// The history of successful and failed requests to a workload cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -263,7 +263,8 @@ impl World {
     }
 
     /// Changes a Secret that machines use. `content` takes the place of the content's hash.
-    pub fn fill_secret(&mut self, secret: &str, content: &str) {
+    #[cfg(test)]
+    pub(crate) fn fill_secret(&mut self, secret: &str, content: &str) {
         let copy = crate::naming::secret_copy(secret, "home", content);
         let current = &mut self.observed.secrets.current;
         current.insert(secret.to_owned(), copy);
@@ -276,7 +277,8 @@ impl World {
     }
 
     /// Confirms the cluster's deletion, as `nico delete` does.
-    pub fn confirm_deletion(&mut self) {
+    #[cfg(test)]
+    pub(crate) fn confirm_deletion(&mut self) {
         let uid = self.observed.uid().to_owned();
         let annotations = self.observed.cluster.annotations_mut();
         annotations.insert(labels::DELETION_CONFIRMED.to_owned(), uid);
@@ -455,7 +457,8 @@ impl World {
     }
 
     /// Completes the deletion of a machine's configuration.
-    pub fn finish_removal(&mut self, machine: &str) {
+    #[cfg(test)]
+    pub(crate) fn finish_removal(&mut self, machine: &str) {
         self.observed
             .configurations
             .retain(|_, configuration| configuration.spec.machine_ref.name != machine);
@@ -470,7 +473,7 @@ impl World {
     }
 
     /// Claims a machine for the cluster with this name.
-    pub fn claim_for(&mut self, machine: &str, role: Role, cluster: &str) {
+    pub(crate) fn claim_for(&mut self, machine: &str, role: Role, cluster: &str) {
         self.change(machine, |machine| {
             let labels = machine.labels_mut();
             labels.insert(labels::CLUSTER.to_owned(), cluster.to_owned());

@@ -24,45 +24,34 @@ struct Renewal {
 
 /// The renewals that the operator has seen. Its clock need not agree with those of the Nodes.
 #[derive(Debug, Default)]
-pub struct Leases(Observation);
-
-#[derive(Debug, Default)]
-struct Observation {
-    renewals: BTreeMap<String, Renewal>,
-    time: Timestamp,
+pub struct Leases {
+    last: BTreeMap<String, Renewal>,
+    observed_at: Timestamp,
 }
 
 impl Leases {
     /// The time of each Node's last renewal. The Node's own clock counts only between the operator's two observations.
     pub fn renewals(&self) -> BTreeMap<String, Timestamp> {
         let time = |it: &Renewal| it.written.max(it.not_before).min(it.seen_at);
-        (self
-            .0
-            .renewals
-            .iter()
-            .map(|(name, it)| (name.clone(), time(it))))
-        .collect()
+        (self.last.iter().map(|(name, it)| (name.clone(), time(it)))).collect()
     }
 
     /// Records an observation, and returns the names of the silent Nodes.
     pub fn silent(&mut self, nodes: &[Node], now: Timestamp) -> BTreeSet<String> {
         let seen = |node: &Node| {
-            let earlier = self.0.renewals.get(&node.name);
+            let earlier = self.last.get(&node.name);
             let new = Renewal {
                 written: node.lease?,
                 seen_at: now,
-                not_before: earlier.map_or(Timestamp::MIN, |_| self.0.time),
+                not_before: earlier.map_or(Timestamp::MIN, |_| self.observed_at),
             };
             let known = earlier.filter(|it| it.written == new.written);
             Some((node.name.clone(), *known.unwrap_or(&new)))
         };
-        self.0 = Observation {
-            renewals: nodes.iter().filter_map(seen).collect(),
-            time: now,
-        };
+        self.last = nodes.iter().filter_map(seen).collect();
+        self.observed_at = now;
         let silent = self
-            .0
-            .renewals
+            .last
             .iter()
             .filter(|(_, it)| SILENCE.contains(&now.duration_since(it.seen_at).as_secs()));
         silent.map(|it| it.0.clone()).collect()

@@ -25,7 +25,7 @@ pub fn kubeconfig(cluster: &str) -> String {
 }
 
 /// Name of the MachineOperation that removes an etcd member.
-pub fn etcd_member_removal(cluster: &str, member: nico_etcd::MemberId) -> String {
+pub(crate) fn etcd_member_removal(cluster: &str, member: nico_etcd::MemberId) -> String {
     shorten(format!("{cluster}-remove-etcd-{member}"), MAX_NAME)
 }
 
@@ -47,7 +47,7 @@ pub(crate) fn operation(cluster: &str, verb: &str, machine: &str, occasion: &str
 }
 
 /// The number of the attempt in a name from [`join`].
-pub fn join_attempt(name: &str) -> Option<u32> {
+pub(crate) fn join_attempt(name: &str) -> Option<u32> {
     name.rsplit_once('-')?.1.parse().ok()
 }
 

@@ -28,11 +28,8 @@ use crate::role::Role;
 use crate::secrets::Secrets;
 
 pub use workload::{
-    Drain, Etcd, EtcdMember, EtcdObject, GateResult, LocalVolume, Node, RECOVERED, StartingPod,
-    View, Workload,
+    Etcd, EtcdMember, EtcdObject, GateResult, LocalVolume, Node, StartingPod, View, Workload,
 };
-
-pub use nico_drain::DrainedPod;
 
 /// All the state that the planner needs for one cluster.
 #[derive(Clone, Debug)]
@@ -292,7 +289,7 @@ impl Observed {
 
     /// Whether a machine had this role before the cluster was restored from a backup: its claim has
     /// this cluster's name, but a uid that no longer exists.
-    pub fn had_role(&self, machine: &Machine, role: Role) -> bool {
+    pub(crate) fn had_role(&self, machine: &Machine, role: Role) -> bool {
         let cluster = naming::label_value(&self.name());
         let is_gone = claimant_uid(machine).is_some_and(|uid| self.deleted_clusters.contains(uid));
         is_gone
@@ -345,7 +342,7 @@ impl Observed {
 
     /// Whether the workload cluster has been unreachable for so long that its last response says
     /// nothing about its Nodes. The outage may have begun before the operator started.
-    pub fn has_stale_nodes(&self, now: Timestamp) -> bool {
+    pub(crate) fn has_stale_nodes(&self, now: Timestamp) -> bool {
         let is_unreachable = matches!(self.workload, Workload::Unreachable { .. });
         self.workload.is_long_unreachable(now) || is_unreachable && self.was_long_unreachable()
     }
@@ -357,7 +354,7 @@ impl Observed {
     }
 
     /// Whether machines may already use a join token, in which case a new token must not be generated.
-    pub fn has_token_on_machines(&self) -> bool {
+    pub(crate) fn has_token_on_machines(&self) -> bool {
         let is_configured = |machine: &Arc<Machine>| {
             matches!(self.claim(machine), Claim::Ours(_))
                 && machine.status.iter().any(|it| it.applied_commit.is_some())

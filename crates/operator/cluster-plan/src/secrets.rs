@@ -66,14 +66,19 @@ pub struct SecretCopy {
 impl Secrets {
     /// The copy of a Secret to deliver to machines: the one with the current content, or the newest
     /// one if the Secret was deleted.
-    pub fn copy_to_deliver(&self, secret: &str) -> Option<&str> {
+    pub(crate) fn copy_to_deliver(&self, secret: &str) -> Option<&str> {
         let current = self.current.get(secret).map(String::as_str);
         current.or_else(|| self.last_copy(secret))
     }
 
     /// The Secret with the key to deliver to a machine: the one that is derived from the current content of
     /// `login`, or the newest one if that Secret was deleted.
-    pub fn key_to_deliver(&self, cluster: &str, machine: &str, login: &str) -> Option<String> {
+    pub(crate) fn key_to_deliver(
+        &self,
+        cluster: &str,
+        machine: &str,
+        login: &str,
+    ) -> Option<String> {
         match self.current.get(login) {
             Some(login) => Some(naming::machine_key_copy(machine, cluster, login)),
             None => self
@@ -83,7 +88,7 @@ impl Secrets {
     }
 
     /// The newest copy of a Secret.
-    pub fn last_copy(&self, secret: &str) -> Option<&str> {
+    pub(crate) fn last_copy(&self, secret: &str) -> Option<&str> {
         let copies = self.copies.iter().filter(|(_, copy)| copy.of == secret);
         let last = copies.max_by_key(|(_, copy)| copy.created)?;
         Some(last.0)

@@ -9,9 +9,9 @@ use kube::{Api, Client, Resource, ResourceExt};
 use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult};
 use nico_api::node_change::FailedStep;
 use nico_api::{labels, log};
+use nico_cluster_plan::observed::Observed;
+use nico_cluster_plan::plan::inventory::Inventory;
 
-use crate::observed::Observed;
-use crate::plan::inventory::Inventory;
 use crate::report::cause::Cause;
 use crate::report::history::causes_secret;
 

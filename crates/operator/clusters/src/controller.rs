@@ -16,8 +16,8 @@ use kube::runtime::reflector::{ObjectRef, store};
 use kube::runtime::watcher::Config;
 use kube::runtime::{WatchStreamExt, reflector, watcher};
 use nico_api::{EtcdBackup, EtcdRestore, KubernetesCluster, MachineOperation, labels};
+use nico_clock as clock;
 use nico_runtime::causes::chain;
-use nico_runtime::clock;
 use nico_runtime::context::Context;
 use nico_runtime::namespaces::Namespaced;
 use nico_runtime::paging::small_pages;
@@ -135,7 +135,7 @@ async fn control(
                 configurations,
                 clusters: clusters.clone(),
                 hosts: Some(hosts),
-                is_limited: context.namespaces().is_limited(),
+                is_limited: context.namespaces.is_limited(),
                 inspections: Inspections::default(),
                 last_reads: LastReads::default(),
                 examinations: Examinations::default(),

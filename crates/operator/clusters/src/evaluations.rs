@@ -12,11 +12,11 @@ use futures::future::BoxFuture;
 use kube::ResourceExt;
 use nico_api::NixosConfiguration;
 use nico_api::labels::RECONCILE_AT;
-use nico_runtime::clock;
+use nico_clock as clock;
+use nico_cluster_plan::observed::{FlakeEvaluation, Observed};
+use nico_cluster_plan::plan::queries;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::observed::{FlakeEvaluation, Observed};
-use crate::plan::queries;
 pub use comparisons::Comparer;
 use comparisons::Comparisons;
 

@@ -18,13 +18,15 @@ use std::time::{Duration, Instant};
 use futures::future::join_all;
 use kube::Client;
 use nico_api::names::MachineName;
+use nico_clock as clock;
+use nico_cluster_plan::observed::Observed;
+use nico_cluster_plan::observed::components::{
+    Component, Examination, Kind, POD_ADMISSION, POD_START, State,
+};
+use nico_cluster_plan::plan::queries::Subject;
 use nico_runtime::causes::chain;
-use nico_runtime::clock;
 
 use crate::kubeconfig::Hosts;
-use crate::observed::Observed;
-use crate::observed::components::{Component, Examination, Kind, POD_ADMISSION, POD_START, State};
-use crate::plan::queries::Subject;
 
 use tests_on_node::Tests;
 pub(crate) use tests_on_node::{SANDBOX_FAILURES, is_test_pod};

@@ -15,20 +15,20 @@ use kube::{Api, Client, Resource, ResourceExt};
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::Trial;
 use nico_api::{KubernetesCluster, MachineOperation, labels, node_change};
+use nico_clock as clock;
+use nico_cluster_plan::action::Action;
+use nico_cluster_plan::observed::ObjectVersion;
 use nico_runtime::category::{Categorized, Category};
-use nico_runtime::clock;
 use nico_runtime::finalizers;
 use serde_json::{Value, json};
 
-use crate::action::Action;
-use crate::observed::ObjectVersion;
 use crate::workload::k0s;
 
 use requests::{delete, is_status, patch_if_exists};
 
 /// The error returned by a failed action.
 #[derive(Debug, thiserror::Error)]
-pub enum ExecuteError {
+pub(crate) enum ExecuteError {
     /// The API server rejected a request, or did not respond.
     #[error("cannot {what}")]
     Write {
@@ -99,7 +99,7 @@ fn failed_to(what: impl Into<String>) -> impl FnOnce(kube::Error) -> ExecuteErro
 }
 
 /// Executes actions for one cluster.
-pub struct Executor<'a> {
+pub(crate) struct Executor<'a> {
     client: &'a Client,
     cluster: &'a KubernetesCluster,
     namespace: String,
@@ -109,7 +109,7 @@ pub struct Executor<'a> {
 impl<'a> Executor<'a> {
     /// Creates an executor. `cluster` must be the object from which the plan was computed.
     /// `workload_cluster` is the client for the workload cluster, if it is reachable.
-    pub fn new(
+    pub(crate) fn new(
         client: &'a Client,
         cluster: &'a KubernetesCluster,
         workload_cluster: Option<Client>,
@@ -123,7 +123,7 @@ impl<'a> Executor<'a> {
     }
 
     /// Performs one action.
-    pub async fn perform(&self, action: &Action) -> Result<(), ExecuteError> {
+    pub(crate) async fn perform(&self, action: &Action) -> Result<(), ExecuteError> {
         match action {
             Action::AddFinalizer => self.set_finalizer(true).await,
             Action::RequestBackup(backup) => self.create_if_absent(&**backup).await,

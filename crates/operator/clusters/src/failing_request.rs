@@ -6,12 +6,11 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use nico_api::duration::has_elapsed;
 use nico_api::kubernetes_cluster::FailingRequest;
+use nico_cluster_plan::action::Action;
+use nico_cluster_plan::observed::Observed;
+use nico_cluster_plan::observed::components::unanswered_webhook;
 use nico_runtime::causes::chain;
 use nico_terminal::text::{abridge, printable};
-
-use crate::action::Action;
-use crate::observed::Observed;
-use crate::observed::components::unanswered_webhook;
 
 /// The time after which a failure is no longer that of an API server which restarts.
 const PERSISTENT: Duration = Duration::from_secs(10);

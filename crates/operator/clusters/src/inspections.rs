@@ -10,14 +10,14 @@ use nico_api::Machine;
 use nico_api::machine_operation::OperationType::{DefragmentEtcd, Join};
 use nico_api::names::MachineName;
 use nico_boot::encryption;
+use nico_clock as clock;
+use nico_cluster_plan::observed::Observed;
+use nico_cluster_plan::plan::{queries, readiness};
 use nico_distribution::{EarlierCluster, Inspection, script};
 use nico_runtime::causes::chain;
-use nico_runtime::clock;
 use nico_terminal::text::{abridge, printable};
 
 use crate::kubeconfig::{Hosts, Script};
-use crate::observed::Observed;
-use crate::plan::{queries, readiness};
 
 /// Time for which an error is cached. Each attempt on a powered-off host costs a full timeout.
 const MAX_ERROR_AGE: Duration = Duration::from_secs(15);
@@ -118,7 +118,7 @@ impl Inspections {
     /// Adds the inspections to a snapshot. The hosts are inspected again when the results are stale
     /// or a machine has finished an activation or a join. They are inspected together, so that their etcd
     /// indexes are comparable.
-    pub async fn add_to(&self, observed: &mut Observed, hosts: &dyn Hosts) {
+    pub(crate) async fn add_to(&self, observed: &mut Observed, hosts: &dyn Hosts) {
         let cached = &self.with(observed.uid(), |it| std::mem::take(&mut it.control_plane));
         let (machines, snapshot) = (&observed.machines, &*observed);
         let has_advanced = cached
@@ -155,7 +155,12 @@ impl Inspections {
 
     /// Adds the workers' inspections to a snapshot. Call this after querying the workload cluster, because
     /// the state of its Nodes determines which workers are inspected.
-    pub async fn add_workers_to(&self, observed: &mut Observed, hosts: &dyn Hosts, now: Timestamp) {
+    pub(crate) async fn add_workers_to(
+        &self,
+        observed: &mut Observed,
+        hosts: &dyn Hosts,
+        now: Timestamp,
+    ) {
         let cached = &self.with(observed.uid(), |it| std::mem::take(&mut it.workers));
         let snapshot = &*observed;
         let names = queries::workers_to_inspect(snapshot, now);
@@ -206,7 +211,7 @@ impl Inspections {
     }
 
     /// Expires the successful inspections from before `time`. Returns whether there were any.
-    pub fn expire(&self, uid: &str, time: Instant) -> bool {
+    pub(crate) fn expire(&self, uid: &str, time: Instant) -> bool {
         let mut clusters = self.lock();
         let entries = clusters
             .get_mut(uid)

@@ -19,22 +19,22 @@
 //! - [`evaluations`]: evaluates the flake of a cluster before its adoption
 
 mod causes;
-pub mod controller;
+mod controller;
 pub mod evaluations;
-pub mod examinations;
-pub mod execute;
+mod examinations;
+mod execute;
 mod failing_request;
-pub mod inspections;
+mod inspections;
 pub mod kubeconfig;
 pub mod metrics;
 pub mod observe;
 mod ownership;
-pub mod reconcile;
+mod reconcile;
 pub mod report;
 mod secrets;
 pub mod settings;
 pub mod source;
-pub mod transitions;
+mod transitions;
 mod triggers;
 pub mod workload;
 
@@ -42,5 +42,4 @@ pub use controller::{RunError, run, run_with};
 pub use metrics::Metrics;
 #[cfg(test)]
 use nico_cluster_plan::fixtures;
-pub use nico_cluster_plan::{action, naming, observed, plan, role};
 pub use settings::Settings;

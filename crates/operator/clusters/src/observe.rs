@@ -25,6 +25,14 @@ use kube::{Api, Client, Resource, ResourceExt};
 use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason;
 use nico_api::{EtcdBackup, EtcdRestore, KubernetesCluster, Machine, MachineOperation};
+use nico_cluster_plan::naming;
+use nico_cluster_plan::observed::components::Examination;
+use nico_cluster_plan::observed::{
+    Comparison, FlakeEvaluation, KubeconfigState, Observed, Problem, Source, Workload, claimant_uid,
+};
+use nico_cluster_plan::plan::configuration::{BOOTSTRAP_TOKEN, uses_bootstrap_token};
+use nico_cluster_plan::plan::queries;
+use nico_cluster_plan::plan::queries::Subject;
 use nico_cluster_plan::secrets::Secrets;
 use nico_distribution::Distribution;
 use nico_runtime::category::{Categorized, Category};
@@ -34,14 +42,7 @@ use crate::evaluations::Evaluations;
 use crate::examinations::{self, Examinations};
 use crate::inspections::{self, Inspections};
 use crate::kubeconfig::Hosts;
-use crate::naming;
-use crate::observed::components::Examination;
-use crate::observed::{
-    Comparison, FlakeEvaluation, KubeconfigState, Observed, Problem, Source, Workload, claimant_uid,
-};
 use crate::ownership::{self, Ownership};
-use crate::plan::configuration::{BOOTSTRAP_TOKEN, uses_bootstrap_token};
-use crate::plan::queries::{self, Subject};
 use crate::source::Sources;
 use crate::triggers::GuardedConfiguration;
 use crate::workload::{Detail, Query, Workloads};

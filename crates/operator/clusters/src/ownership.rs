@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Resource;
 use nico_api::{KubernetesCluster, labels};
+use nico_cluster_plan::naming;
+use nico_cluster_plan::observed::ObjectVersion;
 use nico_cluster_plan::secrets::have_owner;
 
-use crate::naming;
-use crate::observed::ObjectVersion;
 use crate::triggers::GuardedConfiguration;
 
 /// Whether `cluster` owns an object. Compares UIDs, so an earlier cluster of the same name does not

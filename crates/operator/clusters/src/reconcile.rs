@@ -7,28 +7,29 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, conditions as kind};
 use nico_api::{condition, labels};
+use nico_clock as clock;
+use nico_cluster_plan::action::Action;
+use nico_cluster_plan::observed::{KubeconfigState, Observed, Workload};
+use nico_cluster_plan::plan;
+use nico_cluster_plan::plan::inventory::Inventory;
+use nico_cluster_plan::plan::queries::Subject;
+use nico_cluster_plan::plan::{Intervals, Plan};
+use nico_cluster_plan::role::Role;
 use nico_runtime::category::{Categorized, Category};
 use nico_runtime::causes::chain;
-use nico_runtime::clock;
 use nico_runtime::context::Context;
 use nico_runtime::status;
 use nico_terminal::text::{abridge, printable};
 
-use crate::action::Action;
 use crate::causes;
 use crate::execute::{ExecuteError, Executor};
 use crate::failing_request::{self, Failed, cause_of};
 use crate::metrics::Metrics;
 use crate::observe::{ObserveError, Observer};
-use crate::observed::{KubeconfigState, Observed, Workload};
-use crate::plan::inventory::Inventory;
-use crate::plan::queries::Subject;
-use crate::plan::{self, Intervals, Plan};
-use crate::role::Role;
 use crate::transitions;
 
 /// Reconciles clusters.
-pub struct Reconciler {
+pub(crate) struct Reconciler {
     /// The client, Event publisher and shutdown signal.
     pub context: Context,
     /// Reads the current state.
@@ -41,7 +42,7 @@ pub struct Reconciler {
 
 /// The error returned by a failed reconcile.
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
+pub(crate) enum Error {
     /// The current state could not be read.
     #[error(transparent)]
     Observe(#[from] ObserveError),
@@ -70,7 +71,11 @@ impl Categorized for Error {
 impl Reconciler {
     /// Reconciles a cluster once. Returns the requeue delay, or `None` if the cluster no longer
     /// exists.
-    pub async fn reconcile(&self, namespace: &str, name: &str) -> Result<Option<Duration>, Error> {
+    pub(crate) async fn reconcile(
+        &self,
+        namespace: &str,
+        name: &str,
+    ) -> Result<Option<Duration>, Error> {
         let started = clock::instant();
         let Some((observed, mut plan, now)) = self.plan(namespace, name, started).await? else {
             self.metrics.forget(namespace, name);

@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
-
-use crate::naming;
-use crate::plan::configuration::{BOOTSTRAP_TOKEN, JOIN_TOKEN, SSH_KEY};
+use nico_cluster_plan::naming;
+use nico_cluster_plan::plan::configuration::{BOOTSTRAP_TOKEN, JOIN_TOKEN, SSH_KEY};
 
 /// The Secret keys that are delivered to machines, or from which a machine's key is derived. No other key is read.
 const MACHINE_KEYS: [&str; 3] = [JOIN_TOKEN, BOOTSTRAP_TOKEN, SSH_KEY];

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::plan::Intervals;
+use nico_cluster_plan::plan::Intervals;
 
 /// Settings of the cluster controller. The CLI populates them from flags and the environment.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -10,17 +10,16 @@ use std::time::{Duration, Instant};
 
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client, ResourceExt};
-use nico_api::KubernetesCluster;
 use nico_api::git_sync::SyncedCommit;
-use nico_api::labels;
 use nico_api::names::{CommitId, GitUrl};
 use nico_api::reason::ClusterReason;
+use nico_api::{KubernetesCluster, labels};
+use nico_clock as clock;
+use nico_cluster_plan::observed::{Problem, Source};
 use nico_git::{Credentials, GitError};
 use nico_runtime::category::{Categorized, Category};
 use nico_runtime::causes::chain;
-use nico_runtime::clock;
 
-use crate::observed::{Problem, Source};
 use crate::settings::Settings;
 
 /// Resolves the Git sources of clusters.

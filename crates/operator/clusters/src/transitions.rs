@@ -12,14 +12,19 @@ use nico_api::kubernetes_cluster::{
 use nico_api::reason::{BlockerClass, BlockerReason, ClusterReason};
 use nico_runtime::events::{Event, EventKind};
 
-pub use actions::of_action;
+pub(crate) use actions::of_action;
 pub(crate) use actions::of_eviction;
-pub use outcome::{Outcome, RolloutResult, rollout_result};
+pub(crate) use outcome::Outcome;
+pub(crate) use outcome::RolloutResult;
+pub(crate) use outcome::rollout_result;
 
 pub(crate) const NODE_READY: &str = "NodeReady";
 
 /// Returns the Events for a status change. Each transition is reported once.
-pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus) -> Vec<Event> {
+pub(crate) fn between(
+    before: &KubernetesClusterStatus,
+    after: &KubernetesClusterStatus,
+) -> Vec<Event> {
     let mut events = vec![];
     for machine in ready_nodes(after).difference(&ready_nodes(before)) {
         events.push(normal(NODE_READY, format!("Machine {machine} is ready")));
@@ -200,12 +205,12 @@ pub(crate) fn warning(reason: &'static str, note: String) -> Event {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::action::Action;
     use crate::fixtures::{World, at};
     use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
     use nico_api::condition::ConditionStatus;
     use nico_api::kubernetes_cluster::RolloutStatus;
     use nico_api::node_change::NodeChange;
+    use nico_cluster_plan::action::Action;
 
     fn status(target: &str, rolling_out: ConditionStatus, reason: &str) -> KubernetesClusterStatus {
         let mut status = KubernetesClusterStatus {
@@ -311,7 +316,7 @@ mod tests {
         };
         assert_eq!(reason(None), "NodeUpdated");
         assert_eq!(
-            reason(Some(crate::action::Failure::default())),
+            reason(Some(nico_api::node_change::Failure::default())),
             "NodeRecovered"
         );
     }

@@ -19,9 +19,8 @@ use nico_api::references::LocalReference;
 use nico_api::{
     KubernetesCluster, Machine, MachineOperation, NixosConfiguration, condition, labels,
 };
-
-use crate::naming;
-use crate::observed::claimant_uid;
+use nico_cluster_plan::naming;
+use nico_cluster_plan::observed::claimant_uid;
 
 pub(crate) use cache::{strip_configuration, strip_machine};
 

@@ -28,16 +28,15 @@ use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
 use kube::{Api, Client};
 use nico_api::kubernetes_cluster::{DisturbedWorkload, PodSelection};
+use nico_cluster_plan::contact;
 use nico_cluster_plan::leases::Leases;
+use nico_cluster_plan::observed::{Node, Observed, Problem, View, Workload};
+use nico_cluster_plan::plan::queries::substitute_api_server;
 use nico_distribution::Distribution;
 
 use crate::kubeconfig;
-use crate::observed::{Node, Observed, Problem, View, Workload};
-use crate::plan::queries::substitute_api_server;
+use nico_clock as clock;
 use nico_runtime::causes::chain;
-use nico_runtime::clock;
-
-pub use nico_cluster_plan::contact;
 
 use contact::Contact;
 use evicted::Evicted;
@@ -103,7 +102,7 @@ struct CachedCluster {
 
 /// The most recent attempt to read a cluster's kubeconfig from its machines.
 #[derive(Clone, Debug)]
-pub struct KubeconfigCheck {
+pub(crate) struct KubeconfigCheck {
     /// Time of the attempt.
     pub at: Timestamp,
     /// The error, if the attempt failed.
@@ -177,12 +176,12 @@ impl Workloads {
     }
 
     /// Returns the most recent kubeconfig check of the cluster with `uid`.
-    pub async fn kubeconfig_check(&self, uid: &str) -> Option<KubeconfigCheck> {
+    pub(crate) async fn kubeconfig_check(&self, uid: &str) -> Option<KubeconfigCheck> {
         self.cached(uid).lock().await.kubeconfig.clone()
     }
 
     /// Records a kubeconfig check of the cluster with `uid`.
-    pub async fn record_kubeconfig_check(&self, uid: &str, check: KubeconfigCheck) {
+    pub(crate) async fn record_kubeconfig_check(&self, uid: &str, check: KubeconfigCheck) {
         self.cached(uid).lock().await.kubeconfig = Some(check);
     }
 
@@ -271,8 +270,9 @@ where
 /// Returns a kubeconfig for another control plane node, and its address, while NICO restarts the one in `kubeconfig`.
 pub(crate) fn detour<'a>(observed: &'a Observed, kubeconfig: &str) -> Option<(String, &'a str)> {
     let server = server_of(kubeconfig)?;
-    let (host, port) = server.strip_prefix("https://")?.rsplit_once(':')?;
-    let other = substitute_api_server(observed, host.trim_matches(['[', ']']))?;
+    let url = server.parse().ok()?;
+    let other = substitute_api_server(observed, nico_api::names::host_of(&url))?;
+    let port = &url.port_or_known_default()?.to_string();
     Some((kubeconfig.replace(&server, &url_of(other, port)), other))
 }
 

@@ -4,6 +4,6 @@
 //! - [`pods`]: lists and evicts Pods
 
 pub mod pods;
-pub mod rules;
+mod rules;
 
 pub use rules::{DrainedPod, Policy, Remaining};

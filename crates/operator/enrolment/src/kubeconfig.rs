@@ -12,15 +12,7 @@ use crate::error::Error;
 ///
 /// # Errors
 /// If there is no kubeconfig yet, its Secret cannot be read, or the kubeconfig names a program or a file.
-pub async fn fetch(client: &Client, cluster: &KubernetesCluster) -> Result<String, Error> {
-    Ok(fetch_checked(client, cluster).await?.text())
-}
-
-/// Like [`fetch`], for a client.
-///
-/// # Errors
-/// See [`fetch`].
-pub async fn fetch_checked(
+pub async fn fetch(
     client: &Client,
     cluster: &KubernetesCluster,
 ) -> Result<CheckedKubeconfig, Error> {
@@ -144,7 +136,7 @@ pub fn redirect(own: &str, like: &str, url: &str) -> Option<String> {
 
 /// Parses a kubeconfig. The error omits the YAML parser's message, which could quote a private key.
 fn parse(text: &str) -> Result<Value, Error> {
-    match serde_saphyr::from_multiple::<Value>(text.trim_start_matches('\u{feff}')).as_deref() {
+    match serde_saphyr::from_multiple::<Value>(text).as_deref() {
         Ok([]) => Ok(json!({"apiVersion": "v1", "kind": "Config"})),
         Ok([config]) if config.is_object() => Ok(config.clone()),
         _ => Err(Error::Refused(

@@ -142,35 +142,12 @@ fn dynamic_object(Manifest { origin, mut object }: Manifest) -> Result<DynamicOb
 }
 
 /// Applies an object with server-side apply. Like Flux, it takes ownership of conflicting fields, so the file
-/// overrides manual changes. `namespace` is the default for an object that has none.
+/// overrides manual changes. `namespace` is the default for an object that has none. Returns a warning for each
+/// field that has no effect.
 ///
 /// # Errors
 /// If the API server rejects the object, for example because of an unknown field.
-pub async fn apply(client: &Client, namespace: &str, object: &DynamicObject) -> Result<(), Error> {
-    apply_with_warnings(client, namespace, object, false)
-        .await
-        .map(drop)
-}
-
-/// Lets the API server check an object as [`apply`] would, without storing it.
-///
-/// # Errors
-/// As for [`apply`].
-pub async fn dry_run(
-    client: &Client,
-    namespace: &str,
-    object: &DynamicObject,
-) -> Result<(), Error> {
-    apply_with_warnings(client, namespace, object, true)
-        .await
-        .map(drop)
-}
-
-/// Like [`apply`] or [`dry_run`]. Returns a warning for each field that has no effect.
-///
-/// # Errors
-/// As for [`apply`].
-pub async fn apply_with_warnings(
+pub async fn apply(
     client: &Client,
     namespace: &str,
     object: &DynamicObject,

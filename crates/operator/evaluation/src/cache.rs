@@ -5,14 +5,14 @@
 //! or damaged only causes another evaluation.
 
 use std::fs::{self, DirBuilder, File};
-use std::io::{self, Write};
+use std::io::{self};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use nico_files::write_private;
 use nico_process::Redactor;
 use sha2::{Digest, Sha256};
-use tempfile::NamedTempFile;
 
 use crate::program::Program;
 use crate::request::Entry;
@@ -84,22 +84,14 @@ impl Cache {
             directory.create(&self.directory)?;
             let salt = self.directory.join(SALT);
             if fs::read(&salt).ok().as_deref() != Some(self.salt.as_bytes()) {
-                self.write(&salt, self.salt.as_bytes())?;
+                write_private(&salt, self.salt.as_bytes())?;
             }
-            self.write(&root.with_extension("json"), &serde_json::to_vec(entry)?)?;
+            write_private(&root.with_extension("json"), &serde_json::to_vec(entry)?)?;
             protect(nix, entry, &root).await
         };
         if let Err(error) = stored.await {
             tracing::warn!(output, %error, "cannot cache an evaluation");
         }
-    }
-
-    /// Replaces a file atomically. Only the owner can read it.
-    fn write(&self, path: &Path, content: &[u8]) -> io::Result<()> {
-        let mut file = NamedTempFile::new_in(&self.directory)?;
-        file.write_all(content)?;
-        file.persist(path)?;
-        Ok(())
     }
 
     /// Removes old results, and the remains of interrupted writes. Must not run concurrently with `put`.

@@ -235,12 +235,10 @@ pub(crate) fn plain_environment() -> Vec<(&'static str, OsString)> {
 
 /// `https://host:port` of an HTTP URL; `None` for other URLs.
 pub(crate) fn http_origin(url: &GitUrl) -> Option<String> {
-    let (scheme, rest) = url.as_str().split_once("://")?;
-    let authority = rest.split('/').next()?;
-    let host = authority
-        .rsplit_once('@')
-        .map_or(authority, |(_, host)| host);
-    matches!(scheme, "http" | "https").then(|| format!("{scheme}://{host}"))
+    let url = url
+        .location()
+        .filter(|it| it.scheme().starts_with("http"))?;
+    Some(url.origin().ascii_serialization())
 }
 
 /// Whether somebody wrote a password into an HTTP URL, where everybody sees it.
@@ -251,7 +249,7 @@ fn has_password(url: &GitUrl) -> bool {
         .and_then(|(_, rest)| rest.split('/').next());
     authority
         .and_then(|authority| authority.rsplit_once('@'))
-        .is_some_and(|(user, _)| http_origin(url).is_some() && user.contains(':'))
+        .is_some_and(|(user, _)| url.as_str().starts_with("http") && user.contains(':'))
 }
 
 #[cfg(test)]

@@ -34,9 +34,6 @@ pub use credentials::{Credentials, CredentialsError};
 pub use error::{GitError, without_user_information};
 pub use large_files::LargeFileError;
 pub use memory::Memory;
-pub use nico_api::names::{CommitId, GitUrl};
-#[cfg(feature = "test-server")]
-pub use nico_git_server as test_server;
 pub use push::{Branch, NewCommit, PushError};
 pub use resolve::branches;
 pub use resolve::{default_branch, resolve};

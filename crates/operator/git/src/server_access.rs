@@ -82,7 +82,7 @@ impl ServerAccess {
     /// Lets `git` try the key of an agent with one server, when nothing else opens it.
     fn show_key(
         &mut self,
-        server: &SshServer<'_>,
+        server: &SshServer,
         agent: &Path,
         known_hosts: Option<&str>,
     ) -> Result<(), GitError> {
@@ -109,33 +109,20 @@ const SSH: &str = "ssh -o BatchMode=yes";
 
 /// A server for SSH, as `git` names it in the arguments of `ssh`.
 #[derive(Debug, PartialEq, Eq)]
-struct SshServer<'a> {
-    host: &'a str,
+struct SshServer {
+    host: String,
     /// Empty for the usual one.
-    port: &'a str,
+    port: String,
 }
 
-impl<'a> SshServer<'a> {
+impl SshServer {
     /// The server of a URL, if it is one for SSH and its name means nothing to a shell.
-    fn of(url: &'a GitUrl) -> Option<Self> {
-        let text = url.as_str();
-        let (authority, may_have_port) = match text.split_once("://") {
-            Some(("ssh", rest)) => (rest.split('/').next()?, true),
-            Some(_) => return None,
-            None => (text.split_once(':')?.0, false),
-        };
-        let server = authority
-            .rsplit_once('@')
-            .map_or(authority, |(_, server)| server);
-        let (host, port) = match server.strip_prefix('[') {
-            Some(address) => address.split_once(']')?,
-            None if may_have_port => server.split_at(server.find(':').unwrap_or(server.len())),
-            None => (server, ""),
-        };
+    fn of(url: &GitUrl) -> Option<Self> {
+        let url = url.location().filter(|it| it.scheme() == "ssh")?;
+        let host = nico_api::names::host_of(&url).to_owned();
+        let port = url.port().map_or_default(|it| it.to_string());
         let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-:".contains(letter);
-        let port = port.trim_start_matches(':');
-        let is_named = !host.is_empty() && host.chars().all(is_plain);
-        (is_named && port.bytes().all(|byte| byte.is_ascii_digit())).then_some(Self { host, port })
+        (!host.is_empty() && host.chars().all(is_plain)).then_some(Self { host, port })
     }
 
     /// What `git` runs in the place of `ssh`: that, and once more with these options where it did
@@ -175,7 +162,10 @@ mod tests {
             ("ssh://git.example:'/a", None),
             ("https://git.example/a", None),
         ] {
-            let expected = expected.map(|(host, port)| SshServer { host, port });
+            let expected = expected.map(|(host, port)| SshServer {
+                host: host.into(),
+                port: port.into(),
+            });
             assert_eq!(SshServer::of(&url(text)), expected, "{text}");
         }
     }

@@ -49,7 +49,7 @@ impl SigningKey {
     /// Parses an SSH public key, a line of an `allowed_signers` file without options, or the output of
     /// `gpg --armor --export`. Returns `None` for anything else, including private keys.
     pub fn parse(text: &str) -> Option<Self> {
-        let text = text.trim_start_matches('\u{feff}').trim();
+        let text = text.trim();
         if text.contains("PRIVATE KEY") {
             return None;
         }

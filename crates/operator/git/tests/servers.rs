@@ -7,8 +7,9 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use nico_git::test_server::GitServer;
-use nico_git::{CommitId, Credentials, GitError, GitUrl, resolve};
+use nico_api::names::{CommitId, GitUrl};
+use nico_git::{Credentials, GitError, resolve};
+use nico_git_server::GitServer;
 use tempfile::TempDir;
 
 const DEADLINE: Duration = Duration::from_secs(60);

@@ -27,10 +27,10 @@ mod settings;
 mod tree;
 
 pub use metrics::{Metrics, descriptions as metric_descriptions};
+pub use nix::check_tools;
 pub use nix::host::HostError;
 pub use nix::host::cluster::replace_join_token;
 pub use nix::is_version_warning as is_nix_version_warning;
-pub use nix::{check_tools, check_version as check_nix_version};
 pub use settings::Settings;
 
 use nico_runtime::context::Context;

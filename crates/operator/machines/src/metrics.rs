@@ -1,7 +1,7 @@
 //! Metrics of the Machine, NixosConfiguration and MachineOperation controllers.
 
 mod cache;
-pub mod configurations;
+pub(crate) mod configurations;
 pub mod descriptions;
 pub(crate) mod machines;
 

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use kube::{Api, Resource};
 use nico_api::netboot::Service;
-use nico_runtime::clock;
+use nico_clock as clock;
 use nico_runtime::context::Context;
 
 use crate::Settings;

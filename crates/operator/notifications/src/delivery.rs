@@ -6,8 +6,8 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::Api;
 use nico_api::explanation::Notice;
 use nico_api::kubernetes_cluster::Provider;
+use nico_clock as clock;
 use nico_runtime::causes::chain;
-use nico_runtime::clock;
 
 use crate::message::{Kind, Message};
 use crate::request::{self, Endpoint, Sender};
@@ -25,8 +25,8 @@ async fn endpoint(secrets: &Api<Secret>, provider: &Provider) -> Result<Endpoint
     let [address, token] = ["address", "token"].map(|key| {
         let text = data
             .get(key)
-            .map_or_default(|it| String::from_utf8_lossy(&it.0));
-        text.trim_start_matches('\u{feff}').trim().to_owned()
+            .map_or_default(|it| encoding_rs::UTF_8.decode(&it.0).0);
+        text.trim().to_owned()
     });
     Ok(Endpoint {
         kind: provider.type_,

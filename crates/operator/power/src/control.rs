@@ -9,7 +9,7 @@ use kube::{Api, ResourceExt};
 use nico_api::Machine;
 use nico_api::labels::{POWER_CERTIFICATE, POWER_ID};
 use nico_api::machine::{Addresses, BootMode, Plug, Power, PowerStatus};
-use nico_runtime::clock;
+use nico_clock as clock;
 use nico_runtime::context::Context;
 use nico_runtime::events::{Event, EventKind};
 use nico_ssh::Access;
@@ -284,21 +284,6 @@ impl PowerControl {
             .await
     }
 
-    /// Writes `status.power`. `is_intended` says that a user wants the machine off.
-    ///
-    /// # Errors
-    /// With a conflict if the Machine has changed since it was read, so that an old reading never replaces a new one.
-    pub async fn record(
-        &self,
-        machine: &Machine,
-        reading: &Result<Reading, Error>,
-        is_intended: bool,
-    ) -> kube::Result<()> {
-        self.record_answer(machine, &answer(reading), is_intended)
-            .await
-            .map(drop)
-    }
-
     pub(crate) async fn record_answer(
         &self,
         machine: &Machine,
@@ -375,8 +360,9 @@ impl PowerControl {
             spec.contains(&format!("{{{key}}}")) || key != "token" && !spec.contains("{token}")
         };
         let value = |key: &str| match data.get(key) {
-            Some(it) => Ok(String::from_utf8_lossy(&it.0)
-                .trim_start_matches('\u{feff}')
+            Some(it) => Ok(encoding_rs::UTF_8
+                .decode(&it.0)
+                .0
                 .trim_end_matches(['\r', '\n'])
                 .to_owned()),
             None if !is_needed(key) => Ok(String::new()),

@@ -8,7 +8,7 @@ use nico_api::Machine;
 use nico_api::labels::{POWER_SWITCH, RECONCILE_AT};
 use nico_api::machine::{Power, PowerState};
 use nico_api::power_switch::{Stage, Switch};
-use nico_runtime::clock;
+use nico_clock as clock;
 use nico_runtime::events::EventKind;
 use serde_json::json;
 

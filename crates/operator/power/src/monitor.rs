@@ -11,7 +11,7 @@ use kube::{Api, ResourceExt};
 use nico_api::Machine;
 use nico_api::labels::RECONCILE_AT;
 use nico_api::power_switch::Switch;
-use nico_runtime::clock;
+use nico_clock as clock;
 use nico_runtime::paging::small_pages;
 use tokio::sync::Notify;
 use tokio_util::task::AbortOnDropHandle;

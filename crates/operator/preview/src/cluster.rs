@@ -138,10 +138,10 @@ impl Context<'_> {
             jobs.insert(name.clone(), Job { spec, checkout });
         }
         if !jobs.is_empty() {
-            let (count, cluster) = (jobs.len(), observed.name());
-            let plural = if count == 1 { "" } else { "s" };
+            let systems = nico_terminal::text::count(jobs.len(), &format!("{adjective} system"));
             (self.progress)(&format!(
-                "Evaluating {count} {adjective} system{plural} of cluster {cluster}"
+                "Evaluating {systems} of cluster {}",
+                observed.name()
             ));
         }
         self.systems.evaluate(&self.sources.checkouts, &jobs).await

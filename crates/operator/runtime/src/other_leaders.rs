@@ -33,13 +33,9 @@ struct ObservedLease {
 }
 
 /// Checks for other leaders until shutdown. `name` is the name of the operator's Lease. Each other leader
-/// is reported once, in the log and in an Event on this process's own Lease.
-pub async fn watch(context: Context, name: &str) {
-    watch_rivals(context, name, |_| true).await;
-}
-
-/// Like [`watch`], but reports only the holders of the Leases for which `is_rival` is true.
-pub async fn watch_rivals(context: Context, name: &str, is_rival: fn(&Lease) -> bool) {
+/// is reported once, in the log and in an Event on this process's own Lease. Only the holders of the Leases for which
+/// `is_rival` is true count.
+pub async fn watch(context: Context, name: &str, is_rival: fn(&Lease) -> bool) {
     let Context {
         client,
         events,

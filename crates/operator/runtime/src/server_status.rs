@@ -42,9 +42,4 @@ impl ServerStatus {
         let body = response.into_body().collect_bytes().await;
         serde_json::from_slice(&body.unwrap_or_default()).unwrap_or_default()
     }
-
-    /// Returns all problems, the failure first.
-    pub fn problems(&self) -> impl Iterator<Item = &String> {
-        self.failure.iter().chain(&self.warnings)
-    }
 }

@@ -8,7 +8,7 @@ use kube::{Api, Client};
 use nico_api::machine::conditions::RUNS_NICO;
 use nico_api::reason::ClusterReason;
 use nico_api::{KubernetesCluster, labels};
-use nico_apiserver::storage::{Change, Durable, Revision, Storage};
+use nico_apiserver_storage::{Change, Durable, Revision, Storage};
 use nico_runtime::causes::chain;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};

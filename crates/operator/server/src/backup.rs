@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use jiff::Timestamp;
-use nico_apiserver::storage::{Page, Revision, Stored};
+use nico_apiserver_storage::{Page, Revision, Stored};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -117,13 +117,10 @@ impl Backup {
     /// # Errors
     /// Fails if the file is not a backup, is truncated or modified, or has a newer format.
     pub fn decode(file: &[u8]) -> Result<Self, Error> {
-        let text = str::from_utf8(file).map_err(|_| {
+        let text = nico_yaml::decode(file).map_err(|_| {
             Error::Damaged("the file is not UTF-8 text; decompress or decrypt it first")
         })?;
-        let text = text
-            .trim_start_matches('\u{feff}')
-            .trim_end()
-            .replace("\r\n", "\n");
+        let text = text.trim_end().replace("\r\n", "\n");
         let header: Value =
             serde_json::from_str(text.lines().next().unwrap_or_default()).unwrap_or_default();
         let found = u32::deserialize(&header["nicoBackup"])
@@ -164,7 +161,7 @@ impl Backup {
 }
 
 fn without_byte_order_mark(file: &[u8]) -> &[u8] {
-    file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file)
+    &file[encoding_rs::Encoding::for_bom(file).map_or(0, |(_, length)| length)..]
 }
 
 fn checksum(body: &[u8]) -> String {

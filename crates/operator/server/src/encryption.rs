@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use nico_apiserver::storage::Cipher;
+use nico_apiserver_storage::Cipher;
 use nico_sops::Identity;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 
@@ -66,7 +66,7 @@ fn read(file: &Path) -> Result<Vec<Identity>, String> {
     if is_encrypted(&content) {
         return Err("it is protected by a passphrase".to_owned());
     }
-    let keys: Vec<_> = Identity::all(&String::from_utf8_lossy(&content)).collect();
+    let keys: Vec<_> = Identity::all(&encoding_rs::UTF_8.decode(&content).0).collect();
     match keys.is_empty() {
         true => Err("it has no complete AGE-SECRET-KEY-… line".to_owned()),
         false => Ok(keys),

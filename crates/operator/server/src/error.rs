@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use nico_apiserver::storage::{OpenError, StorageError};
+use nico_apiserver_storage::{OpenError, StorageError};
 
 /// The error returned when the server cannot start, or a backup cannot be created or restored.
 #[derive(Debug, thiserror::Error)]

@@ -168,7 +168,7 @@ impl Logins {
     ///
     /// # Errors
     /// Returns errors from the Kubernetes API.
-    pub async fn revoke_all(&self) -> kube::Result<()> {
+    pub(crate) async fn revoke_all(&self) -> kube::Result<()> {
         let all = ListParams::default().labels(ROLE);
         self.0
             .delete_collection(&DeleteParams::default(), &all)

@@ -212,7 +212,7 @@ pub(crate) fn refuses_write(path: &str, is_own: bool) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use nico_apiserver::storage::{Page, Stored};
+    use nico_apiserver_storage::{Page, Stored};
 
     use super::*;
 

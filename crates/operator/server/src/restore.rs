@@ -13,9 +13,9 @@ use nico_api::labels::{
 };
 use nico_api::operator::LEASE;
 use nico_api::{KubernetesCluster, NixosConfiguration};
-use nico_apiserver::storage::Stored;
-use nico_clusters::plan::configuration::held;
-use nico_clusters::plan::readiness::has_run;
+use nico_apiserver_storage::Stored;
+use nico_cluster_plan::plan::configuration::held;
+use nico_cluster_plan::plan::readiness::has_run;
 use serde_json::{Map, Value, json};
 
 use crate::backup::Backup;

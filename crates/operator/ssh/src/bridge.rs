@@ -105,13 +105,12 @@ impl Bridge {
             .await
             .map_err(BridgeError::Listen)?;
         let address = listener.local_addr().map_err(BridgeError::Listen)?;
-        let config = Arc::new(server::Config {
-            keys: vec![own],
-            methods: MethodSet::from(&[MethodKind::PublicKey][..]),
-            auth_rejection_time: Duration::ZERO,
-            nodelay: true,
-            ..server::Config::default()
-        });
+        let mut config = server::Config::default();
+        config.keys = vec![own];
+        config.methods = MethodSet::from(&[MethodKind::PublicKey][..]);
+        config.auth_rejection_time = Duration::ZERO;
+        config.nodelay = true;
+        let config = Arc::new(config);
         let visitor = Visitor {
             authorized,
             beyond,

@@ -177,11 +177,10 @@ impl Drop for TestServer {
 }
 
 async fn serve(listener: TcpListener, behaviour: Behaviour, logins: watch::Sender<usize>) {
-    let config = Arc::new(server::Config {
-        keys: vec![behaviour.host_key.clone()],
-        auth_rejection_time: std::time::Duration::ZERO,
-        ..server::Config::default()
-    });
+    let mut config = server::Config::default();
+    config.keys = vec![behaviour.host_key.clone()];
+    config.auth_rejection_time = std::time::Duration::ZERO;
+    let config = Arc::new(config);
     let mut silent = Vec::new();
     while let Ok((stream, _)) = listener.accept().await {
         if behaviour.silent {

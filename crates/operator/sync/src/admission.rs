@@ -12,7 +12,7 @@ use kube::ResourceExt;
 use nico_api::names::CommitId;
 use nico_api::{GitSync, labels};
 use nico_cluster_plan::naming;
-use nico_enrolment::preflight::invalid_fields;
+use nico_validation::invalid_fields;
 use nico_yaml::{Manifest, Origin};
 use serde_json::{Value, json};
 

@@ -12,7 +12,7 @@ use kube::{Api, Client, ResourceExt};
 use nico_api::git_sync::READY;
 use nico_api::reason::SyncReason;
 use nico_api::{GitSync, GitSyncSpec, condition, labels};
-use nico_runtime::clock;
+use nico_clock as clock;
 use serde_json::{Value, json};
 
 use crate::object::{Key, Kind};

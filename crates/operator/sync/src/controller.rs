@@ -15,8 +15,8 @@ use kube::runtime::watcher::{Config, Event};
 use kube::runtime::{WatchStreamExt, reflector, watcher};
 use kube::{Api, ResourceExt};
 use nico_api::{GitSync, labels};
+use nico_clock as clock;
 use nico_runtime::causes::chain;
-use nico_runtime::clock;
 use nico_runtime::context::Context;
 use nico_runtime::{finalizers, status};
 

@@ -1,6 +1,6 @@
 //! Finds duplicate keys. kubectl keeps the last value, so a second `dataPlane` would silently remove workers.
 
-use nico_yaml::Error;
+use nico_yaml::{Error, Normalized};
 use serde::de::IgnoredAny;
 
 use crate::manifests::File;
@@ -10,16 +10,14 @@ pub fn duplicate_key(file: &File) -> Option<Error> {
     check(file).err().filter(is_duplicate)
 }
 
-/// Rejects a file with a duplicate key. Syntax that only kubectl accepts is rejected too, because it would hide the
-/// keys that follow it.
+/// Rejects a file with a duplicate key.
 pub(crate) fn check(file: &File) -> Result<(), Error> {
-    let text = nico_yaml::decode(file.content.clone())
-        .unwrap_or_else(|| String::from_utf8_lossy(&file.content).into_owned());
-    // Concatenated files can each start with a byte order mark, and yq writes merge keys with a tag.
-    let text = text.replace("\n\u{feff}", "\n").replace("!!merge <<", "<<");
+    let text = nico_yaml::decode(&file.content).map_err(|it| it.in_file(&file.path))?;
+    // yq writes merge keys with a tag.
+    let text = text.replace("!!merge <<", "<<");
     let mut line = 1;
     for part in json_values(&text).unwrap_or_else(|| vec![text.clone()]) {
-        nico_yaml::read(&part, &file.path, line).map_err(with_advice)?;
+        nico_yaml::read(Normalized::of(&part).text(), &file.path, line).map_err(with_advice)?;
         line += part.matches('\n').count();
     }
     Ok(())
@@ -63,7 +61,7 @@ mod tests {
     const JSON: &str = "{\n\t\"apiVersion\":\"v1\", \"kind\":\t\"Any\",\n\t\"metadata\": {\"name\": \"a\\/\\ud83d\\ude00\"}\n}\n";
 
     #[test]
-    fn only_duplicate_keys_and_syntax_that_would_hide_them_are_rejected() {
+    fn only_duplicate_keys_are_rejected() {
         let twice = JSON.replace("{\"name\"", "{\"name\": \"b\", \"name\"");
         let merge = |key: &str| format!("{YAML}a: &a {{b: 1}}\nc:\n  {key}: *a\n  b: 2\n");
         let cases = [
@@ -80,7 +78,10 @@ mod tests {
                 format!("{JSON}{twice}"),
                 Some("f:7: duplicate key \"name\""),
             ),
-            (format!("{YAML}a: 'b'#c\na: d\n"), Some("f:4: invalid YAML")),
+            (
+                format!("{YAML}a: 'b'#c\na: d\n"),
+                Some("f:5: duplicate key"),
+            ),
         ];
         for (text, expected) in cases {
             for encoding in [&b""[..], b"\xff\xfe"] {

@@ -81,47 +81,26 @@ pub(crate) fn named(reference: &str) -> Option<&str> {
 /// Compares URLs regardless of protocol, user and `.git`. Ports count only if the protocol is the same.
 fn is_same_repository(spec: &Value, sync: &GitSyncSpec, default: Option<&str>) -> bool {
     let own = spec["gitRepo"].as_str().filter(|it| !it.is_empty());
-    own.or(default).is_some_and(|url| {
-        let (one, other) = (Location::parse(url), Location::parse(&sync.git_repo));
-        one.host.eq_ignore_ascii_case(other.host)
-            && one.path == other.path
-            && (one.scheme != other.scheme || one.port == other.port)
-    })
-}
-
-struct Location<'a> {
-    scheme: &'a str,
-    host: &'a str,
-    /// `None` for the protocol's default port.
-    port: Option<&'a str>,
-    path: &'a str,
-}
-
-impl<'a> Location<'a> {
-    fn parse(url: &'a str) -> Self {
-        let (scheme, rest, separator) = match url.split_once("://") {
-            Some((scheme, rest)) => (scheme, rest, '/'),
-            None => ("ssh", url, ':'),
-        };
-        let (authority, path) = rest.split_once(separator).unwrap_or((rest, ""));
-        let address = authority.rsplit('@').next().unwrap_or(authority);
-        let (host, port) = match address.rsplit_once(':') {
-            Some((host, port)) if !address.ends_with(']') => (host, Some(port)),
-            _ => (address, None),
-        };
-        let path = path.trim_matches('/');
-        Self {
-            scheme,
-            host,
-            port: port.filter(|port| {
-                ![("ssh", "22"), ("http", "80"), ("https", "443")].contains(&(scheme, port))
-            }),
-            path: path
-                .strip_suffix(".git")
-                .unwrap_or(path)
-                .trim_end_matches('/'),
-        }
-    }
+    let parts = |url: &str| {
+        let url = nico_api::names::git_location(url)?;
+        let path = url
+            .path()
+            .trim_matches('/')
+            .trim_end_matches(".git")
+            .trim_end_matches('/');
+        let place = (url.host_str().map(str::to_lowercase), path.to_owned());
+        Some((
+            place,
+            url.scheme().to_owned(),
+            url.port().filter(|it| *it != 22),
+        ))
+    };
+    let both = own.or(default).and_then(parts).zip(parts(&sync.git_repo));
+    both.is_some_and(
+        |((place, scheme, port), (other_place, other_scheme, other_port))| {
+            place == other_place && (scheme != other_scheme || port == other_port)
+        },
+    )
 }
 
 #[cfg(test)]

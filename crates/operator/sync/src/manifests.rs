@@ -35,7 +35,7 @@ pub struct File {
 
 /// Whether a file is read, given its path within the manifest directory: a YAML or JSON file that is not hidden and
 /// not in a hidden directory.
-pub fn is_manifest(path: &str) -> bool {
+pub(crate) fn is_manifest(path: &str) -> bool {
     let extension = Path::new(path).extension().unwrap_or_default();
     let is_known = |known: &&str| extension.eq_ignore_ascii_case(known);
     ["yaml", "yml", "json"].iter().any(is_known) && !is_hidden(path)
@@ -192,7 +192,7 @@ fn has_encrypted_value(value: &Value) -> bool {
 }
 
 fn decrypt(file: &File, manifests: &mut [Manifest], keys: &Keys) -> Result<(), Error> {
-    let text = nico_yaml::decode(file.content.clone()).unwrap_or_default();
+    let text = nico_yaml::decode(&file.content).map_err(|it| it.in_file(&file.path))?;
     let start = manifests.first().map(|it| it.origin.clone());
     let failed = |problem: &str| {
         Error::new(
@@ -249,7 +249,7 @@ fn object_at<'a>(documents: &'a [Node], origin: &Origin) -> Option<&'a Node> {
 /// field does not exist, returns the place of its nearest parent.
 pub(crate) fn locate(files: &[File], object: &Origin, path: &str) -> Origin {
     let file = files.iter().find(|file| *file.path == *object.file);
-    let text = file.and_then(|file| nico_yaml::decode(file.content.clone()));
+    let text = file.and_then(|file| nico_yaml::decode(&file.content).ok());
     let documents = nico_yaml::read(&text.unwrap_or_default(), &object.file, 1).unwrap_or_default();
     let Some(mut node) = object_at(&documents, object) else {
         return object.clone();

@@ -2,7 +2,7 @@
 
 use nico_api::crds;
 use nico_apiserver_schema::Schema;
-use nico_enrolment::preflight::invalid_fields;
+use nico_validation::invalid_fields;
 use nico_yaml::Manifest;
 use serde_json::{Value, json};
 

@@ -93,7 +93,7 @@ impl Proxy {
     }
 
     /// Returns true if the connection to the proxy itself uses TLS.
-    pub fn uses_tls(&self) -> bool {
+    pub(crate) fn uses_tls(&self) -> bool {
         self.url.scheme_str() == Some("https")
     }
 

@@ -72,7 +72,7 @@ impl Taken {
 }
 
 /// Whether a Service has ports on nodes.
-pub fn uses_node_ports(spec: &Value) -> bool {
+pub(crate) fn uses_node_ports(spec: &Value) -> bool {
     match text(&spec["type"]) {
         "NodePort" => true,
         "LoadBalancer" => spec["allocateLoadBalancerNodePorts"] != false,
@@ -81,7 +81,7 @@ pub fn uses_node_ports(spec: &Value) -> bool {
 }
 
 /// Whether nodes tell on a port of their own whether they have Pods of the Service.
-pub fn needs_health_check(spec: &Value) -> bool {
+pub(crate) fn needs_health_check(spec: &Value) -> bool {
     spec["type"] == "LoadBalancer" && spec["externalTrafficPolicy"] == "Local"
 }
 

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::values::{items_mut, set_default};
 
 /// A webhook is asked about everything that its rules name, and must answer.
-pub fn webhook_defaults(kind: &str, configuration: &mut Value) {
+pub(crate) fn webhook_defaults(kind: &str, configuration: &mut Value) {
     for webhook in items_mut(configuration.get_mut("webhooks")) {
         for (field, value) in [
             ("failurePolicy", json!("Fail")),
@@ -29,7 +29,7 @@ pub fn webhook_defaults(kind: &str, configuration: &mut Value) {
 }
 
 /// Policies are about everything that they match, and must be judged.
-pub fn policy_defaults(policy: &mut Value) {
+pub(crate) fn policy_defaults(policy: &mut Value) {
     let spec = &mut policy["spec"];
     if !spec.is_object() {
         return;
@@ -39,7 +39,7 @@ pub fn policy_defaults(policy: &mut Value) {
 }
 
 /// A binding applies to everything that its policy is about.
-pub fn binding_defaults(binding: &mut Value) {
+pub(crate) fn binding_defaults(binding: &mut Value) {
     constraints_defaults(binding.pointer_mut("/spec/matchResources"));
 }
 

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use ipnet::IpNet;
 use serde_json::Value;
 
 use crate::Cause;
@@ -10,45 +11,24 @@ use super::values::text;
 
 /// The address of a range; none if the text is no range.
 pub fn address(text: &str) -> Option<IpAddr> {
-    parse(text).map(|(address, _)| address)
-}
-
-/// The address of a range and the length of its prefix.
-fn parse(text: &str) -> Option<(IpAddr, u32)> {
-    let (address, length) = text.split_once('/')?;
-    let address: IpAddr = address.parse().ok()?;
-    let longest = if address.is_ipv4() { 32 } else { 128 };
-    let length: u32 = length.parse().ok()?;
-    (length <= longest).then_some((address, length))
-}
-
-/// The bits of an address, from the highest of 128.
-fn bits(address: IpAddr) -> u128 {
-    match address {
-        IpAddr::V4(address) => u128::from(address.to_bits()) << 96,
-        IpAddr::V6(address) => address.to_bits(),
-    }
+    text.parse().ok().as_ref().map(IpNet::addr)
 }
 
 /// What is wrong with the range of a network: its address is the first one in it.
 pub fn validate(range: &Value, field: String) -> Option<Cause> {
-    let Some((address, length)) = parse(text(range)) else {
+    let Ok(network) = text(range).parse::<IpNet>() else {
         return Some(invalid(field, range));
     };
-    let behind = bits(address).checked_shl(length).unwrap_or_default();
     let why = "must not have bits set beyond the prefix length";
-    (behind != 0).then(|| Cause::invalid(field, range, why))
+    (network != network.trunc()).then(|| Cause::invalid(field, range, why))
 }
 
 /// Whether a range is a part of another one, but not all of it. What is no range is in none.
 pub fn is_within(inner: &str, outer: &str) -> bool {
-    let (Some(inner), Some(outer)) = (parse(inner), parse(outer)) else {
-        return false;
-    };
-    let differing = bits(inner.0) ^ bits(outer.0);
-    inner.0.is_ipv4() == outer.0.is_ipv4()
-        && inner.1 > outer.1
-        && differing.leading_zeros() >= outer.1
+    let ranges = inner.parse::<IpNet>().ok().zip(outer.parse::<IpNet>().ok());
+    ranges.is_some_and(|(inner, outer)| {
+        outer.contains(&inner) && inner.prefix_len() > outer.prefix_len()
+    })
 }
 
 /// What is said about a text that is no range.

@@ -25,7 +25,7 @@ pub fn defaults(claim: &mut Value) {
 }
 
 /// A claim in a StatefulSet names its kind and waits to be made.
-pub fn template_defaults(claim: &mut Value) {
+pub(crate) fn template_defaults(claim: &mut Value) {
     set_default(claim, "apiVersion", "v1".into());
     set_default(claim, "kind", "PersistentVolumeClaim".into());
     defaults(claim);

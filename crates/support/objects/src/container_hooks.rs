@@ -22,7 +22,7 @@ const HANDLERS: &[&str] = &["exec", "httpGet", "tcpSocket", "grpc", "sleep"];
 
 /// Problems of the probes and hooks of a container that runs in a pod with this `spec`; `path` leads
 /// to the container.
-pub fn validate(container: &Value, spec: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate(container: &Value, spec: &Value, path: &str) -> Vec<Cause> {
     let mut causes = Vec::new();
     let grace = spec["terminationGracePeriodSeconds"].as_i64();
     for hook in ["postStart", "preStop"] {
@@ -43,7 +43,7 @@ pub fn validate(container: &Value, spec: &Value, path: &str) -> Vec<Cause> {
 }
 
 /// Problems of a container that ends before the others begin: nothing is done to it.
-pub fn validate_initial(container: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate_initial(container: &Value, path: &str) -> Vec<Cause> {
     let set = std::iter::once(&"lifecycle").chain(PROBES);
     let set = set.filter(|name| container[**name].is_object());
     let why = "may not be set for init containers without restartPolicy=Always";

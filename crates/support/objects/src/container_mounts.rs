@@ -14,7 +14,7 @@ const RECURSIONS: &[&str] = &["Disabled", "Enabled", "IfPossible"];
 
 /// Problems of the volumes of a container; `path` leads to it. `volumes` are those of its pod that
 /// are good.
-pub fn validate(container: &Value, volumes: &[&Value], path: &str) -> Vec<Cause> {
+pub(crate) fn validate(container: &Value, volumes: &[&Value], path: &str) -> Vec<Cause> {
     let mut causes = mounts(container, volumes, &format!("{path}.volumeMounts"));
     causes.extend(devices(
         container,

@@ -29,7 +29,7 @@ const SOURCES: &[&str] = &[
 ];
 
 /// Problems of the variables of a container; `path` leads to it.
-pub fn validate(container: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate(container: &Value, path: &str) -> Vec<Cause> {
     let mut causes = Vec::new();
     for (index, variable) in items(&container["env"]).enumerate() {
         let path = format!("{path}.env[{index}]");

@@ -33,7 +33,7 @@ const RESOURCES: &[&str] = &["cpu", "memory", "ephemeral-storage"];
 /// What the containers of a pod can share, beside huge pages.
 const SHARED: &[&str] = &["cpu", "memory"];
 /// What is counted in whole objects.
-pub const OBJECTS: &[&str] = &[
+pub(crate) const OBJECTS: &[&str] = &[
     "pods",
     "services",
     "replicationcontrollers",
@@ -47,7 +47,7 @@ pub const OBJECTS: &[&str] = &[
 
 /// Problems of all containers of a pod; `path` leads to its spec. `volumes` are those of its volumes
 /// that are good.
-pub fn validate(spec: &Value, volumes: &[&Value], path: &str) -> Vec<Cause> {
+pub(crate) fn validate(spec: &Value, volumes: &[&Value], path: &str) -> Vec<Cause> {
     let mut causes = Vec::new();
     if items(&spec["containers"]).next().is_none() {
         causes.push(Cause::required(format!("{path}.containers"), ""));
@@ -216,12 +216,12 @@ fn conflicts(container: &Value, path: &str, taken: &mut BTreeSet<String>) -> Vec
 }
 
 /// Problems of what a container asks for and of its limits.
-pub fn amounts(resources: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn amounts(resources: &Value, path: &str) -> Vec<Cause> {
     amounts_of(resources, resource_name, path)
 }
 
 /// Problems of what the containers of a pod share.
-pub fn amounts_of_pod(resources: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn amounts_of_pod(resources: &Value, path: &str) -> Vec<Cause> {
     let shared_name = |name: &str, field: &str| {
         let is_shared = SHARED.contains(&name) || is_huge_pages(name);
         let cause = (!is_shared).then(|| Cause::not_supported(field, &name.into(), SHARED));
@@ -278,7 +278,7 @@ fn is_huge_pages(resource: &str) -> bool {
 }
 
 /// Whether a resource belongs to others than Kubernetes. Nobody gets more of those than there is.
-pub fn is_extended(resource: &str) -> bool {
+pub(crate) fn is_extended(resource: &str) -> bool {
     let domain = resource.split_once('/').map(|(domain, _)| domain);
     let is_foreign = |domain: &str| {
         let is_own = domain == "kubernetes.io" || domain.ends_with(".kubernetes.io");
@@ -289,7 +289,7 @@ pub fn is_extended(resource: &str) -> bool {
 }
 
 /// Why there cannot be so much of a resource.
-pub fn amount_problem(resource: &str, amount: &str) -> Option<&'static str> {
+pub(crate) fn amount_problem(resource: &str, amount: &str) -> Option<&'static str> {
     if quantity::compare(amount, "0").is_some_and(Ordering::is_lt) {
         Some("must be greater than or equal to 0")
     } else if (is_extended(resource) || OBJECTS.contains(&resource)) && !quantity::is_whole(amount)
@@ -301,7 +301,7 @@ pub fn amount_problem(resource: &str, amount: &str) -> Option<&'static str> {
 }
 
 /// What is wrong with the name of a resource that containers ask for.
-pub fn resource_name(name: &str, field: &str) -> Vec<Cause> {
+pub(crate) fn resource_name(name: &str, field: &str) -> Vec<Cause> {
     let mut problems = names::qualified(name);
     let known = RESOURCES.contains(&name) || is_huge_pages(name);
     if problems.is_empty() && !name.contains('/') && !known {

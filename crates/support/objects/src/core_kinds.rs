@@ -13,7 +13,7 @@ use super::{finalizers, names};
 const DATA_LIMIT: usize = 1024 * 1024;
 
 /// `stringData` goes into `data`; the type is Opaque unless said otherwise.
-pub fn secret_defaults(secret: &mut Value) {
+pub(crate) fn secret_defaults(secret: &mut Value) {
     if let Some(Value::Object(plain)) = secret.get("stringData").cloned() {
         for (key, value) in plain {
             let encoded = BASE64_STANDARD.encode(text(&value));
@@ -26,7 +26,7 @@ pub fn secret_defaults(secret: &mut Value) {
 }
 
 /// Every Namespace has its name as a label, whatever it was given there.
-pub fn namespace_defaults(namespace: &mut Value) {
+pub(crate) fn namespace_defaults(namespace: &mut Value) {
     let name = text(&namespace["metadata"]["name"]).to_owned();
     if name.is_empty() {
         return;
@@ -62,7 +62,7 @@ pub fn before_update_namespace(namespace: &mut Value, old: &Value, subresource: 
 }
 
 /// Finalizers of a Namespace have a domain, but for its own. `old` is what it was before an update.
-pub fn validate_namespace(namespace: &Value, old: Option<&Value>) -> Vec<Cause> {
+pub(crate) fn validate_namespace(namespace: &Value, old: Option<&Value>) -> Vec<Cause> {
     let mut causes = Vec::new();
     for (index, finalizer) in items(&namespace["spec"]["finalizers"]).enumerate() {
         let name = text(finalizer);
@@ -83,7 +83,7 @@ pub fn validate_namespace(namespace: &Value, old: Option<&Value>) -> Vec<Cause> 
 }
 
 /// A Lease lasts.
-pub fn validate_lease(lease: &Value) -> Vec<Cause> {
+pub(crate) fn validate_lease(lease: &Value) -> Vec<Cause> {
     let spec = &lease["spec"];
     let mut causes = Vec::new();
     if spec["leaseDurationSeconds"]
@@ -110,7 +110,7 @@ pub fn validate_lease(lease: &Value) -> Vec<Cause> {
 }
 
 /// Keys of `data` and `binaryData`.
-pub fn validate_config_map(map: &Value) -> Vec<Cause> {
+pub(crate) fn validate_config_map(map: &Value) -> Vec<Cause> {
     let mut causes = Vec::new();
     for (key, _) in fields(&map["data"]) {
         causes.extend(config_key("data", key));
@@ -142,7 +142,7 @@ fn decoded_length(value: &Value) -> usize {
 }
 
 /// Keys of `data`, and what the types of secrets demand.
-pub fn validate_secret(secret: &Value) -> Vec<Cause> {
+pub(crate) fn validate_secret(secret: &Value) -> Vec<Cause> {
     let mut causes: Vec<Cause> = fields(&secret["data"])
         .flat_map(|(key, _)| config_key("data", key))
         .collect();
@@ -206,7 +206,7 @@ fn config_key(field: &str, key: &str) -> Vec<Cause> {
 }
 
 /// Immutable ConfigMaps and Secrets stay as they are, and so does the type of a Secret.
-pub fn validate_immutable_data(object: &Value, old: &Value) -> Vec<Cause> {
+pub(crate) fn validate_immutable_data(object: &Value, old: &Value) -> Vec<Cause> {
     let mut causes = Vec::new();
     if object["type"] != old["type"] {
         causes.push(Cause::invalid(

@@ -37,7 +37,7 @@ const AMOUNTS: &[&str] = &[
 const HUGE_PAGES: &[&str] = &["limits.hugepages-", "requests.hugepages-"];
 
 /// Problems of a reference to a field, at `path`, where those in `offered` can be had.
-pub fn validate_field(reference: &Value, offered: &[&str], path: &str) -> Vec<Cause> {
+pub(crate) fn validate_field(reference: &Value, offered: &[&str], path: &str) -> Vec<Cause> {
     let (field, named) = (format!("{path}.fieldPath"), text(&reference["fieldPath"]));
     if named.is_empty() {
         return vec![Cause::required(field, "")];
@@ -70,7 +70,7 @@ fn key_of_map(field: &str) -> Option<String> {
 }
 
 /// Problems of a reference to an amount of a container, at `path`. Files must say which container.
-pub fn validate_amount(reference: &Value, in_file: bool, path: &str) -> Option<Cause> {
+pub(crate) fn validate_amount(reference: &Value, in_file: bool, path: &str) -> Option<Cause> {
     let resource = &reference["resource"];
     let field = format!("{path}.resource");
     match text(resource) {

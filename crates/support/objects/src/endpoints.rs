@@ -12,7 +12,7 @@ use super::values::{items, items_mut, set_default, text};
 const PROTOCOLS: &[&str] = &["SCTP", "TCP", "UDP"];
 
 /// Ports are of TCP.
-pub fn defaults(endpoints: &mut Value) {
+pub(crate) fn defaults(endpoints: &mut Value) {
     for subset in items_mut(endpoints.get_mut("subsets")) {
         for port in items_mut(subset.get_mut("ports")) {
             set_default(port, "protocol", "TCP".into());
@@ -21,7 +21,7 @@ pub fn defaults(endpoints: &mut Value) {
 }
 
 /// Every subset has addresses, and ports that can be told apart.
-pub fn validate(endpoints: &Value) -> Vec<Cause> {
+pub(crate) fn validate(endpoints: &Value) -> Vec<Cause> {
     let mut causes = Vec::new();
     for (index, subset) in items(&endpoints["subsets"]).enumerate() {
         let path = format!("subsets[{index}]");
@@ -83,7 +83,7 @@ fn address_problems(address: &str) -> Vec<String> {
 }
 
 /// Why other machines cannot reach an address.
-pub fn place_problem(ip: IpAddr) -> Option<String> {
+pub(crate) fn place_problem(ip: IpAddr) -> Option<String> {
     let why = if ip.is_unspecified() {
         format!("may not be unspecified ({ip})")
     } else if ip.is_loopback() {

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::values::set_default;
 
 /// A schema is neither asked first nor last.
-pub fn schema_defaults(schema: &mut Value) {
+pub(crate) fn schema_defaults(schema: &mut Value) {
     set_default(schema, "spec", json!({}));
     let precedence = &mut schema["spec"]["matchingPrecedence"];
     if precedence.as_i64().unwrap_or_default() == 0 {
@@ -14,7 +14,7 @@ pub fn schema_defaults(schema: &mut Value) {
 }
 
 /// A level has a share, lends none of it, and may have queues.
-pub fn level_defaults(level: &mut Value) {
+pub(crate) fn level_defaults(level: &mut Value) {
     for (kind, share) in [("exempt", 0), ("limited", 30)] {
         let part = &mut level["spec"][kind];
         if part.is_object() {

@@ -3,7 +3,7 @@
 use super::names::{is_enclosed, is_lowercase_or_digit};
 
 /// When an image is fetched if nobody says it: always if its tag may mean another image tomorrow.
-pub fn pull_policy(reference: &str) -> &'static str {
+pub(crate) fn pull_policy(reference: &str) -> &'static str {
     match tag(reference) {
         Some("latest") => "Always",
         _ => "IfNotPresent",

@@ -12,14 +12,14 @@ const SCOPES: &[&str] = &["Cluster", "Namespace"];
 const LONGEST_CONTROLLER: usize = 250;
 
 /// What a class is set up with belongs to the cluster.
-pub fn defaults(class: &mut Value) {
+pub(crate) fn defaults(class: &mut Value) {
     if let Some(parameters) = class.pointer_mut("/spec/parameters") {
         set_default(parameters, "scope", "Cluster".into());
     }
 }
 
 /// A class names its controller as a path in a domain.
-pub fn validate(class: &Value) -> Vec<Cause> {
+pub(crate) fn validate(class: &Value) -> Vec<Cause> {
     let (field, controller) = ("spec.controller", &class["spec"]["controller"]);
     let mut causes = Vec::new();
     if text(controller).len() > LONGEST_CONTROLLER {
@@ -67,7 +67,7 @@ fn validate_parameters(parameters: &Value, path: &str) -> Vec<Cause> {
 }
 
 /// A class keeps its controller.
-pub fn validate_update(class: &Value, old: &Value) -> Option<Cause> {
+pub(crate) fn validate_update(class: &Value, old: &Value) -> Option<Cause> {
     let controller = &class["spec"]["controller"];
     let is_same = *controller == old["spec"]["controller"];
     (!is_same).then(|| Cause::invalid("spec.controller", controller, "field is immutable"))

@@ -22,7 +22,7 @@ const MANAGER: usize = 63;
 const IMMUTABLE: &str = "field is immutable";
 
 /// What is wrong with a Job.
-pub fn validate_job(job: &Value) -> Vec<Cause> {
+pub(crate) fn validate_job(job: &Value) -> Vec<Cause> {
     let spec = &job["spec"];
     let (field, selector) = ("spec.selector", &spec["selector"]);
     let problems = selectors::validate(selector, field);
@@ -190,7 +190,7 @@ fn managed_by(manager: &Value, field: String) -> Vec<Cause> {
 }
 
 /// What is wrong with a CronJob.
-pub fn validate_cron_job(object: &Value) -> Vec<Cause> {
+pub(crate) fn validate_cron_job(object: &Value) -> Vec<Cause> {
     let spec = &object["spec"];
     let template = "spec.jobTemplate.spec";
     let mut causes = validate_spec(&spec["jobTemplate"]["spec"], template);
@@ -243,7 +243,7 @@ pub fn validate_cron_job(object: &Value) -> Vec<Cause> {
 }
 
 /// What may not change of a Job.
-pub fn validate_job_update(job: &Value, old: &Value) -> Vec<Cause> {
+pub(crate) fn validate_job_update(job: &Value, old: &Value) -> Vec<Cause> {
     let template = validate_template_update(job, old);
     let (new, old) = (&job["spec"], &old["spec"]);
     let changed = |field: &&str| new[*field] != old[*field];

@@ -8,7 +8,7 @@ use super::conditions::is_true;
 use super::values::items;
 
 /// What is wrong with a new status, given the one before. What was wrong already may stay.
-pub fn validate(job: &Value, old: &Value) -> Vec<Cause> {
+pub(crate) fn validate(job: &Value, old: &Value) -> Vec<Cause> {
     let (new, was) = (&job["status"], &old["status"]);
     let mut causes = ending(job, new, was);
     causes.extend(verdicts(new, was));

@@ -9,7 +9,7 @@ use super::values::{items, text};
 const MOST_RULES: usize = 20;
 
 /// Problems of the policy of a Job with this spec; `path` leads to the policy.
-pub fn validate(spec: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate(spec: &Value, path: &str) -> Vec<Cause> {
     let policy = &spec["successPolicy"];
     if policy.is_null() {
         return Vec::new();

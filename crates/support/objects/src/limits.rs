@@ -68,7 +68,7 @@ const AMOUNTS: &[&str] = &[
 ];
 
 /// A container gets the most that it may have, and asks for that.
-pub fn range_defaults(range: &mut Value) {
+pub(crate) fn range_defaults(range: &mut Value) {
     for limit in items_mut(range.pointer_mut("/spec/limits")) {
         if limit["type"] != "Container" {
             continue;
@@ -134,7 +134,7 @@ fn fill_amounts(resources: &mut Value, list: &str, amounts: &Value) -> Vec<Strin
 }
 
 /// The limits of a type contradict neither each other nor themselves.
-pub fn validate_range(range: &Value) -> Vec<Cause> {
+pub(crate) fn validate_range(range: &Value) -> Vec<Cause> {
     let mut causes = Vec::new();
     let mut known = Vec::new();
     for (index, limit) in items(&range["spec"]["limits"]).enumerate() {
@@ -242,7 +242,7 @@ fn validate_order(limit: &Value, path: &str) -> Vec<Cause> {
 }
 
 /// Whoever is more important takes the place of others.
-pub fn priority_defaults(class: &mut Value) {
+pub(crate) fn priority_defaults(class: &mut Value) {
     set_default(class, "preemptionPolicy", "PreemptLowerPriority".into());
 }
 
@@ -252,7 +252,7 @@ pub fn is_system_priority(name: &str) -> bool {
 }
 
 /// A class of its own is not the system's, and says what becomes of those who are less important.
-pub fn validate_priority(class: &Value) -> Vec<Cause> {
+pub(crate) fn validate_priority(class: &Value) -> Vec<Cause> {
     let mut causes: Vec<Cause> = validate_system_priority(class).into_iter().collect();
     let policy = &class["preemptionPolicy"];
     match policy.as_str() {
@@ -292,7 +292,7 @@ fn validate_system_priority(class: &Value) -> Option<Cause> {
 }
 
 /// Pods hold a copy of the priority.
-pub fn validate_priority_update(class: &Value, old: &Value) -> Vec<Cause> {
+pub(crate) fn validate_priority_update(class: &Value, old: &Value) -> Vec<Cause> {
     let mut causes = Vec::new();
     if class["value"] != old["value"] {
         causes.push(Cause::forbidden(

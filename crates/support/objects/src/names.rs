@@ -1,7 +1,7 @@
 //! Validation of names, label keys and label values.
 
 /// Hint of a DNS subdomain.
-pub const SUBDOMAIN: &str = "a lowercase RFC 1123 subdomain must consist of lower case \
+pub(crate) const SUBDOMAIN: &str = "a lowercase RFC 1123 subdomain must consist of lower case \
     alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character \
     (e.g. 'example.com', regex used for validation is \
     '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')";
@@ -15,7 +15,7 @@ pub const LABEL: &str = "a lowercase RFC 1123 label must consist of lower case a
     characters or '-', and must start and end with an alphanumeric character (e.g. 'my-name',  \
     or '123-abc', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?')";
 /// Hint of a DNS label that begins with a letter.
-pub const LABEL_1035: &str = "a DNS-1035 label must consist of lower case alphanumeric characters \
+pub(crate) const LABEL_1035: &str = "a DNS-1035 label must consist of lower case alphanumeric characters \
     or '-', start with an alphabetic character, and end with an alphanumeric character (e.g. \
     'my-name',  or 'abc-123', regex used for validation is '[a-z]([-a-z0-9]*[a-z0-9])?')";
 const QUALIFIED: &str = "name part must consist of alphanumeric characters, '-', '_' or '.', and \
@@ -68,7 +68,7 @@ pub fn subdomain(name: &str) -> Vec<String> {
 }
 
 /// The same for a name that may have underscores, as those of services in DNS do.
-pub fn underscored_subdomain(name: &str) -> Vec<String> {
+pub(crate) fn underscored_subdomain(name: &str) -> Vec<String> {
     domain(name, is_underscored_subdomain(name), UNDERSCORED_SUBDOMAIN)
 }
 
@@ -135,7 +135,7 @@ pub fn port(name: &str) -> Vec<String> {
 }
 
 /// Problems of a key of a ConfigMap or a Secret.
-pub fn config_key(key: &str) -> Vec<String> {
+pub(crate) fn config_key(key: &str) -> Vec<String> {
     let mut problems = Vec::new();
     if key.len() > 253 {
         problems.push("must be no more than 253 bytes".to_owned());

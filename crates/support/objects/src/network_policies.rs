@@ -11,7 +11,7 @@ const PROTOCOLS: &[&str] = &["SCTP", "TCP", "UDP"];
 const TYPES: &[&str] = &["Egress", "Ingress"];
 
 /// A policy is about what comes in, and about what goes out if it says so.
-pub fn defaults(policy: &mut Value) {
+pub(crate) fn defaults(policy: &mut Value) {
     set_default(policy, "spec", json!({}));
     let spec = &mut policy["spec"];
     set_default(spec, "podSelector", json!({}));
@@ -32,7 +32,7 @@ pub fn defaults(policy: &mut Value) {
 }
 
 /// What is wrong with a policy.
-pub fn validate(policy: &Value) -> Vec<Cause> {
+pub(crate) fn validate(policy: &Value) -> Vec<Cause> {
     let spec = &policy["spec"];
     let mut causes = selectors::validate(&spec["podSelector"], "spec.podSelector");
     for (direction, peers) in [("ingress", "from"), ("egress", "to")] {

@@ -19,7 +19,7 @@ const NOT_IN_PATHS: &[&str] = &["//", "/./", "/../", "%2f", "%2F"];
 const NOT_AT_THE_END: &[&str] = &["/..", "/."];
 
 /// The ports of a slice have a name, which may be empty.
-pub fn slice_defaults(slice: &mut Value) {
+pub(crate) fn slice_defaults(slice: &mut Value) {
     for port in items_mut(slice.get_mut("ports")) {
         set_default(port, "name", "".into());
         set_default(port, "protocol", "TCP".into());
@@ -27,7 +27,7 @@ pub fn slice_defaults(slice: &mut Value) {
 }
 
 /// A slice has addresses of one type.
-pub fn validate_slice(slice: &Value) -> Vec<Cause> {
+pub(crate) fn validate_slice(slice: &Value) -> Vec<Cause> {
     let mut causes = Vec::new();
     let of = &slice["addressType"];
     match text(of) {
@@ -121,14 +121,14 @@ fn validate_slice_ports(ports: &Value) -> Vec<Cause> {
 }
 
 /// A slice keeps its type.
-pub fn validate_slice_update(slice: &Value, old: &Value) -> Option<Cause> {
+pub(crate) fn validate_slice_update(slice: &Value, old: &Value) -> Option<Cause> {
     let of = &slice["addressType"];
     let is_same = *of == old["addressType"];
     (!is_same).then(|| Cause::invalid("addressType", of, "field is immutable"))
 }
 
 /// An Ingress leads somewhere. `old` is what it was before an update.
-pub fn validate_ingress(ingress: &Value, old: Option<&Value>) -> Vec<Cause> {
+pub(crate) fn validate_ingress(ingress: &Value, old: Option<&Value>) -> Vec<Cause> {
     let spec = &ingress["spec"];
     let mut causes = Vec::new();
     let (class, named) = (

@@ -9,7 +9,7 @@ use super::values::{fields, items, set_default, text};
 use super::{cidr, containers, names};
 
 /// What a Node can give out is what it has, unless its status says otherwise.
-pub fn defaults(node: &mut Value) {
+pub(crate) fn defaults(node: &mut Value) {
     ranges_of_pods(&mut node["spec"]);
     let status = &mut node["status"];
     if let Some(capacity) = status.get("capacity").cloned() {
@@ -32,7 +32,7 @@ fn ranges_of_pods(spec: &mut Value) {
 }
 
 /// What is wrong with a Node.
-pub fn validate(node: &Value) -> Vec<Cause> {
+pub(crate) fn validate(node: &Value) -> Vec<Cause> {
     let mut causes = validate_taints(node);
     for list in ["capacity", "allocatable"] {
         for (name, amount) in fields(&node["status"][list]) {
@@ -91,7 +91,7 @@ fn validate_taints(node: &Value) -> Vec<Cause> {
 }
 
 /// What identifies a Node outside the cluster is set once, and so are the addresses of its Pods.
-pub fn validate_update(node: &Value, old: &Value) -> Vec<Cause> {
+pub(crate) fn validate_update(node: &Value, old: &Value) -> Vec<Cause> {
     // The real server, too, looks at them once more and finds everything twice.
     let mut causes = validate_taints(node);
     let mut seen = Vec::new();

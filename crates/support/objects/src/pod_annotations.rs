@@ -8,14 +8,14 @@ use super::pod_volumes::leaves_volume;
 use super::values::{fields, items, text};
 
 /// A Pod with this annotation shows what a Node runs by itself.
-pub const MIRROR: &str = "kubernetes.io/config.mirror";
+pub(crate) const MIRROR: &str = "kubernetes.io/config.mirror";
 const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
 const SECCOMP_OF_POD: &str = "seccomp.security.alpha.kubernetes.io/pod";
 const SECCOMP_OF_CONTAINER: &str = "container.seccomp.security.alpha.kubernetes.io/";
 const APP_ARMOR: &str = "container.apparmor.security.beta.kubernetes.io/";
 
 /// Problems of the annotations of a pod with this `spec`; `path` leads to them.
-pub fn validate(annotations: &Value, spec: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate(annotations: &Value, spec: &Value, path: &str) -> Vec<Cause> {
     let mut causes = Vec::new();
     for (key, value) in fields(annotations) {
         let at = format!("{path}[{key}]");
@@ -68,7 +68,7 @@ fn app_armor(profile: &Value, container: &str, spec: &Value, field: &str) -> Vec
 }
 
 /// What a Node has acted on does not change.
-pub fn validate_update(new: &Value, old: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate_update(new: &Value, old: &Value, path: &str) -> Vec<Cause> {
     let removed = fields(old).filter(|(key, _)| new.get(*key).is_none());
     let written = fields(new).filter(|(key, value)| old.get(*key) != Some(*value));
     removed

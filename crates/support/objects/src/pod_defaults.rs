@@ -8,7 +8,7 @@ use super::{images, volume_defaults};
 const CONTAINER_LISTS: &[&str] = &["containers", "initContainers", "ephemeralContainers"];
 
 /// Defaults of a Pod.
-pub fn pod_defaults(pod: &mut Value) {
+pub(crate) fn pod_defaults(pod: &mut Value) {
     if !pod["spec"].is_object() {
         pod["spec"] = json!({});
     }
@@ -37,14 +37,14 @@ pub fn pod_defaults(pod: &mut Value) {
 }
 
 /// Defaults of a template that is there for itself.
-pub fn template_defaults(object: &mut Value) {
+pub(crate) fn template_defaults(object: &mut Value) {
     set_default(object, "template", json!({}));
     set_default(&mut object["template"], "spec", json!({}));
     spec_defaults(&mut object["template"]["spec"]);
 }
 
 /// Defaults of the `spec` of Pods and of pod templates.
-pub fn spec_defaults(spec: &mut Value) {
+pub(crate) fn spec_defaults(spec: &mut Value) {
     for list in CONTAINER_LISTS {
         for container in items_mut(spec.get_mut(*list)) {
             container_defaults(container);

@@ -16,7 +16,7 @@ const MOST_SEARCHES: usize = 32;
 const LONGEST_SEARCHES: usize = 2048;
 
 /// Problems of how a pod resolves names; `path` leads to its spec.
-pub fn validate(spec: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate(spec: &Value, path: &str) -> Vec<Cause> {
     let mut causes = configuration(spec, &format!("{path}.dnsConfig"));
     for (index, alias) in items(&spec["hostAliases"]).enumerate() {
         let path = format!("{path}.hostAliases[{index}]");

@@ -15,7 +15,7 @@ const STATUSES: &[&str] = &["False", "True", "Unknown"];
 const MOST_RULES: usize = 20;
 
 /// Problems of the policy of a Job with this spec; `path` leads to the policy.
-pub fn validate(spec: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate(spec: &Value, path: &str) -> Vec<Cause> {
     let rules = &spec["podFailurePolicy"]["rules"];
     let count = items(rules).count();
     let mut causes = Vec::new();

@@ -20,7 +20,7 @@ const POLICIES: &[(&str, &[&str])] = &[
 ];
 
 /// Problems of what belongs to the pod as a whole; `path` leads to its spec.
-pub fn validate_pod(spec: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate_pod(spec: &Value, path: &str) -> Vec<Cause> {
     let at = |name: &str| format!("{path}.{name}");
     let mut causes = resource_claims::validate(spec, path);
     causes.extend(containers::amounts_of_pod(
@@ -91,7 +91,7 @@ fn well_named(spec: &Value, path: &str) -> Vec<Cause> {
 }
 
 /// What may change of a pod's deadline and tolerations.
-pub fn validate_update(pod: &Value, old: &Value) -> Vec<Cause> {
+pub(crate) fn validate_update(pod: &Value, old: &Value) -> Vec<Cause> {
     let mut causes = Vec::new();
     let field = "spec.activeDeadlineSeconds";
     let deadline = |pod: &Value| pod["spec"]["activeDeadlineSeconds"].as_i64();

@@ -10,7 +10,7 @@ use super::values::{fields, items, text};
 use super::{names, pod_topology, selectors};
 
 /// What a taint may do.
-pub const EFFECTS: &[&str] = &["NoSchedule", "PreferNoSchedule", "NoExecute"];
+pub(crate) const EFFECTS: &[&str] = &["NoSchedule", "PreferNoSchedule", "NoExecute"];
 
 pub(super) const NOW: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 pub(super) const IF_POSSIBLE: &str = "preferredDuringSchedulingIgnoredDuringExecution";
@@ -23,7 +23,7 @@ const OUTAGES: &[&str] = &[
 const OUTAGE_SECONDS: i64 = 300;
 
 /// A Pod that says nothing about Nodes that are away stays there for some minutes.
-pub fn tolerate_short_outages(spec: &mut Value) {
+pub(crate) fn tolerate_short_outages(spec: &mut Value) {
     for taint in OUTAGES {
         let about = |toleration: &Value| {
             let (key, effect) = (text(&toleration["key"]), text(&toleration["effect"]));
@@ -44,7 +44,7 @@ pub fn tolerate_short_outages(spec: &mut Value) {
 }
 
 /// Problems of the placement; `path` leads to the pod's spec.
-pub fn validate(spec: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate(spec: &Value, path: &str) -> Vec<Cause> {
     let mut causes = Vec::new();
     let node = text(&spec["nodeName"]);
     if !node.is_empty() {
@@ -99,7 +99,7 @@ pub fn validate(spec: &Value, path: &str) -> Vec<Cause> {
 }
 
 /// Problems of the labels that a Node must have.
-pub fn node_labels(selector: &Value, field: &str) -> Vec<Cause> {
+pub(crate) fn node_labels(selector: &Value, field: &str) -> Vec<Cause> {
     let mut causes = Vec::new();
     for (key, value) in fields(selector) {
         for why in names::qualified(key) {
@@ -113,7 +113,7 @@ pub fn node_labels(selector: &Value, field: &str) -> Vec<Cause> {
 }
 
 /// Problems of a toleration.
-pub fn tolerates(toleration: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn tolerates(toleration: &Value, path: &str) -> Vec<Cause> {
     let field = |name: &str| format!("{path}.{name}");
     let (key, value) = (text(&toleration["key"]), text(&toleration["value"]));
     let (operator, effect) = (text(&toleration["operator"]), text(&toleration["effect"]));
@@ -245,7 +245,7 @@ pub(super) fn weight(preferred: &Value, path: &str) -> Option<Cause> {
 
 /// What may change of the placement while gates hold the pod back: there may be fewer of those, and
 /// more wishes for Nodes.
-pub fn validate_update(pod: &Value, old: &Value) -> Vec<Cause> {
+pub(crate) fn validate_update(pod: &Value, old: &Value) -> Vec<Cause> {
     let mut causes = Vec::new();
     let (new, old) = (&pod["spec"], &old["spec"]);
     for (index, gate) in items(&new["schedulingGates"]).enumerate() {
@@ -271,7 +271,7 @@ pub fn validate_update(pod: &Value, old: &Value) -> Vec<Cause> {
 }
 
 /// Whether gates keep a pod with this spec from being scheduled.
-pub fn is_held_back(spec: &Value) -> bool {
+pub(crate) fn is_held_back(spec: &Value) -> bool {
     items(&spec["schedulingGates"]).next().is_some()
 }
 

@@ -17,7 +17,7 @@ const AMOUNTS: &[&str] = &["limits", "requests"];
 const LISTS: &[&str] = &["containers", "initContainers"];
 
 /// Problems of what a container says about changes; `path` leads to the container.
-pub fn validate_policies(container: &Value, spec: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate_policies(container: &Value, spec: &Value, path: &str) -> Vec<Cause> {
     let path = format!("{path}.resizePolicy");
     let mut causes = Vec::new();
     let mut seen = BTreeSet::new();
@@ -44,7 +44,7 @@ pub fn validate_policies(container: &Value, spec: &Value, path: &str) -> Vec<Cau
 
 /// Takes over what the subresource changes, and leaves the rest of the spec as it was. Lists with
 /// other containers are left for [`validate`] to refuse.
-pub fn take_over(pod: &mut Value, old: &Value) {
+pub(crate) fn take_over(pod: &mut Value, old: &Value) {
     let wanted = std::mem::replace(&mut pod["spec"], old["spec"].clone());
     for list in LISTS {
         if !names(&wanted[*list]).eq(names(&old["spec"][*list])) {
@@ -65,7 +65,7 @@ fn names(containers: &Value) -> impl Iterator<Item = &str> {
 }
 
 /// What is wrong with a change through the subresource.
-pub fn validate(pod: &Value, old: &Value) -> Vec<Cause> {
+pub(crate) fn validate(pod: &Value, old: &Value) -> Vec<Cause> {
     let (spec, was) = (&pod["spec"], &old["spec"]);
     let fixed = [
         ("static", !old["metadata"]["annotations"][MIRROR].is_null()),

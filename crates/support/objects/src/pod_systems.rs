@@ -30,7 +30,7 @@ const NOT_IN_CONTEXTS: &[&str] = &[
 ];
 
 /// Problems of the system and of what it does not have; `path` leads to the pod's spec.
-pub fn validate(spec: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate(spec: &Value, path: &str) -> Vec<Cause> {
     let system = &spec["os"];
     if !system.is_object() {
         return Vec::new();

@@ -12,7 +12,7 @@ use super::{names, selectors};
 const OWN_LABELS: &[(&str, &str)] = &[("matchLabelKeys", "In"), ("mismatchLabelKeys", "NotIn")];
 
 /// Where a new Pod asks for the values of its own labels, they are written into the selectors.
-pub fn select_own_labels(pod: &mut Value) {
+pub(crate) fn select_own_labels(pod: &mut Value) {
     let labels = pod["metadata"]["labels"].clone();
     let spec = &mut pod["spec"];
     for kind in ["podAffinity", "podAntiAffinity"] {
@@ -49,7 +49,7 @@ fn add_own_labels(term: &mut Value, labels: &Value) {
 }
 
 /// Problems of affinity to other pods, at `path`.
-pub fn validate_affinity(affinity: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate_affinity(affinity: &Value, path: &str) -> Vec<Cause> {
     let mut causes = Vec::new();
     for (index, term) in items(&affinity[NOW]).enumerate() {
         causes.extend(validate_term(term, &format!("{path}.{NOW}[{index}]")));
@@ -108,7 +108,7 @@ fn missing_key(key: &str, field: &str) -> Option<Cause> {
 }
 
 /// Problems of how the pods of a kind are spread, at `path`.
-pub fn validate_spreading(constraints: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate_spreading(constraints: &Value, path: &str) -> Vec<Cause> {
     let mut causes = Vec::new();
     for (index, constraint) in items(constraints).enumerate() {
         let path = format!("{path}[{index}]");

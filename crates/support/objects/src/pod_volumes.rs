@@ -55,7 +55,7 @@ const SHORTEST_TOKEN: i64 = 600;
 const LONGEST_TOKEN: i64 = 1 << 32;
 
 /// The volumes of a pod that are good, and the problems of the others; `path` leads to its spec.
-pub fn validate<'a>(spec: &'a Value, path: &str) -> (Vec<&'a Value>, Vec<Cause>) {
+pub(crate) fn validate<'a>(spec: &'a Value, path: &str) -> (Vec<&'a Value>, Vec<Cause>) {
     let (mut good, mut causes) = (Vec::new(), Vec::new());
     for (index, volume) in items(&spec["volumes"]).enumerate() {
         let path = format!("{path}.volumes[{index}]");
@@ -224,7 +224,7 @@ fn file(item: &Value, path: &str) -> Vec<Cause> {
 }
 
 /// Problems of a path that should stay within its volume.
-pub fn leaves_volume(place: &Value, field: &str) -> Vec<Cause> {
+pub(crate) fn leaves_volume(place: &Value, field: &str) -> Vec<Cause> {
     let path = text(place);
     let mut causes = Vec::new();
     if path.starts_with('/') {

@@ -10,7 +10,7 @@ use super::{
     pod_volumes,
 };
 
-pub use super::pod_defaults::{pod_defaults, spec_defaults, template_defaults};
+pub(crate) use super::pod_defaults::{pod_defaults, spec_defaults, template_defaults};
 
 /// The metadata that the subresources for containers leave as it was.
 const METADATA: &[&str] = &["labels", "annotations", "finalizers", "ownerReferences"];
@@ -131,7 +131,7 @@ pub fn validate(pod: &Value, old: Option<&Value>) -> Vec<Cause> {
 
 /// What is wrong with a template of Pods; `path` leads to it. Of its metadata, the problems leave
 /// out `metadata` itself.
-pub fn validate_template(template: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate_template(template: &Value, path: &str) -> Vec<Cause> {
     let (metadata, spec) = (&template["metadata"], &template["spec"]);
     let mut causes = labels::labels(&metadata["labels"], &format!("{path}.labels"));
     causes.extend(labels::annotations(

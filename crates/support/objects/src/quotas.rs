@@ -42,7 +42,7 @@ const APART: &[(&str, &str)] = &[
 ];
 
 /// Quotas are amounts of what can be counted.
-pub fn validate(quota: &Value) -> Vec<Cause> {
+pub(crate) fn validate(quota: &Value) -> Vec<Cause> {
     let spec = &quota["spec"];
     let mut causes = Vec::new();
     for (name, amount) in fields(&spec["hard"]) {
@@ -102,7 +102,7 @@ fn validate_expression(expression: &Value, path: &str) -> Vec<Cause> {
 }
 
 /// Whether Kubernetes itself knows a resource of this name.
-pub fn is_standard(name: &str) -> bool {
+pub(crate) fn is_standard(name: &str) -> bool {
     is_known(name) || name == "storage"
 }
 
@@ -156,7 +156,7 @@ fn fits(scope: &str, resource: &str) -> bool {
 }
 
 /// A quota counts the same Pods for ever.
-pub fn validate_update(quota: &Value, old: &Value) -> Option<Cause> {
+pub(crate) fn validate_update(quota: &Value, old: &Value) -> Option<Cause> {
     let scopes = |quota: &Value| {
         let mut scopes: Vec<String> = items(&quota["spec"]["scopes"])
             .map(|scope| text(scope).to_owned())

@@ -9,7 +9,7 @@ use super::values::text;
 
 /// Another object is named with its kind, and with the group of that where there is a field for it; `path`
 /// leads to the reference.
-pub fn validate(reference: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate(reference: &Value, path: &str) -> Vec<Cause> {
     let mut causes = Vec::new();
     let group = &reference["apiGroup"];
     if !group.is_null() {

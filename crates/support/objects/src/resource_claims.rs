@@ -12,7 +12,7 @@ use super::values::{items, text};
 const SOURCES: &[&str] = &["resourceClaimName", "resourceClaimTemplateName"];
 
 /// Problems of the claims of a pod; `path` leads to its spec.
-pub fn validate(spec: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate(spec: &Value, path: &str) -> Vec<Cause> {
     let mut causes = Vec::new();
     let mut seen = BTreeSet::new();
     for (index, claim) in items(&spec["resourceClaims"]).enumerate() {
@@ -40,7 +40,7 @@ pub fn validate(spec: &Value, path: &str) -> Vec<Cause> {
 }
 
 /// Problems of the claims that a container uses; `path` leads to its resources.
-pub fn validate_use(resources: &Value, spec: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate_use(resources: &Value, spec: &Value, path: &str) -> Vec<Cause> {
     let mut causes = Vec::new();
     for (index, claim) in items(&resources["claims"]).enumerate() {
         let (field, name) = (format!("{path}.claims[{index}]"), &claim["name"]);

@@ -10,7 +10,7 @@ use super::values::{items, text};
 use super::{containers, names, pod_placement};
 
 /// A class names the handler of the container runtime, and what its Pods need besides.
-pub fn validate(class: &Value) -> Vec<Cause> {
+pub(crate) fn validate(class: &Value) -> Vec<Cause> {
     let handler = &class["handler"];
     let problems = names::label(handler.as_str().unwrap_or_default()).into_iter();
     let mut causes: Vec<Cause> = problems
@@ -37,7 +37,7 @@ pub fn validate(class: &Value) -> Vec<Cause> {
 }
 
 /// A class keeps its handler.
-pub fn validate_update(class: &Value, old: &Value) -> Option<Cause> {
+pub(crate) fn validate_update(class: &Value, old: &Value) -> Option<Cause> {
     let handler = &class["handler"];
     (*handler != old["handler"]).then(|| Cause::invalid("handler", handler, "field is immutable"))
 }

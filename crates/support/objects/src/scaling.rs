@@ -18,7 +18,7 @@ const LONGEST_PERIOD: i64 = 1800;
 
 /// What is wrong with what is measured, and with what it should be. `path` leads to a source of
 /// the kind.
-pub fn validate_source(kind: &str, source: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate_source(kind: &str, source: &Value, path: &str) -> Vec<Cause> {
     let mut causes = match kind {
         "Object" => references::validate(
             &source["describedObject"],
@@ -112,7 +112,7 @@ fn validate_target(target: &Value, path: &str) -> Vec<Cause> {
 }
 
 /// What is wrong with how fast an autoscaler may be.
-pub fn validate_behavior(behavior: &Value) -> Vec<Cause> {
+pub(crate) fn validate_behavior(behavior: &Value) -> Vec<Cause> {
     let mut causes = Vec::new();
     for direction in ["scaleUp", "scaleDown"] {
         let rules = &behavior[direction];

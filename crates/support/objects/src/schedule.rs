@@ -25,7 +25,7 @@ const FIELDS: &[(u32, u32, &[&str])] = &[
 ];
 
 /// What is wrong with a schedule, if anything.
-pub fn problem(schedule: &str) -> Option<String> {
+pub(crate) fn problem(schedule: &str) -> Option<String> {
     if schedule.contains("TZ") {
         let why = "cannot use TZ or CRON_TZ in schedule, use timeZone field instead";
         return Some(why.to_owned());
@@ -98,26 +98,12 @@ fn part_problem(part: &str, least: u32, most: u32, names: &[&str]) -> Option<Str
 
 /// Whether a text is a duration such as `1h30m`.
 fn is_duration(text: &str) -> bool {
-    let mut rest = text;
-    while !rest.is_empty() {
-        let number = rest.len()
-            - rest
-                .trim_start_matches(|c: char| c.is_ascii_digit() || c == '.')
-                .len();
-        let unit = ["ms", "us", "ns", "h", "m", "s"]
-            .into_iter()
-            .find(|unit| rest[number..].starts_with(unit));
-        let Some(unit) = unit.filter(|_| rest[..number].parse::<f64>().is_ok()) else {
-            return false;
-        };
-        rest = &rest[number + unit.len()..];
-    }
-    !text.is_empty()
+    !text.is_empty() && text.parse::<kube_core::Duration>().is_ok()
 }
 
 /// What is wrong with the name of a time zone, if anything. Where the machine knows no zones, every
 /// name will do.
-pub fn zone_problem(zone: &str) -> Option<String> {
+pub(crate) fn zone_problem(zone: &str) -> Option<String> {
     if zone.is_empty() {
         return Some("timeZone must be nil or non-empty string".to_owned());
     }

@@ -11,7 +11,7 @@ use super::security_profiles;
 use super::values::{items, text};
 
 /// Problems of the `securityContext` of a pod; `path` leads to the pod's spec.
-pub fn validate_pod(spec: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate_pod(spec: &Value, path: &str) -> Vec<Cause> {
     let (context, path) = (&spec["securityContext"], format!("{path}.securityContext"));
     let mut causes = identities(context, &path);
     if spec["hostPID"] == true && spec["shareProcessNamespace"] == true {
@@ -27,7 +27,7 @@ pub fn validate_pod(spec: &Value, path: &str) -> Vec<Cause> {
 
 /// Problems of the `securityContext` of a container in a pod with this `spec`; `path` leads to the
 /// container.
-pub fn validate_container(container: &Value, spec: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate_container(container: &Value, spec: &Value, path: &str) -> Vec<Cause> {
     let (context, path) = (
         &container["securityContext"],
         format!("{path}.securityContext"),

@@ -17,7 +17,7 @@ const POLICIES: &[(&str, &[&str])] = &[
 ];
 
 /// Problems of a `securityContext`; `path` leads to it.
-pub fn validate(context: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate(context: &Value, path: &str) -> Vec<Cause> {
     let mut causes = Vec::new();
     for (name, known) in POLICIES {
         let policy = &context[*name];

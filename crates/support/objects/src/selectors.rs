@@ -10,18 +10,46 @@ use super::values::{fields, items, text};
 /// Whether a selector selects what has these labels.
 pub fn selects(selector: &Value, labels: &Value) -> bool {
     let equal = fields(&selector["matchLabels"]).all(|(key, value)| labels.get(key) == Some(value));
-    let matches = |expression: &Value| {
-        let value = labels.get(text(&expression["key"]));
-        let among = || value.is_some_and(|value| items(&expression["values"]).any(|v| v == value));
-        match text(&expression["operator"]) {
-            "In" => among(),
-            "NotIn" => !among(),
-            "Exists" => value.is_some(),
-            "DoesNotExist" => value.is_none(),
-            _ => false,
+    let mut expressions = items(&selector["matchExpressions"]);
+    equal && expressions.all(|it| expression_holds(it, |key| labels[key].as_str()))
+}
+
+/// Whether an expression holds. `label` returns the value of a label, or of a field.
+pub fn expression_holds<'a>(expression: &Value, label: impl Fn(&str) -> Option<&'a str>) -> bool {
+    let values = items(&expression["values"]).filter_map(Value::as_str);
+    holds(
+        text(&expression["operator"]),
+        values,
+        label(text(&expression["key"])),
+    )
+}
+
+/// Whether a label meets a requirement. No label meets an unknown operator.
+pub fn holds(
+    operator: &str,
+    values: impl IntoIterator<Item = impl AsRef<str>>,
+    label: Option<&str>,
+) -> bool {
+    let (mut values, number) = (values.into_iter(), |text: &str| text.parse::<i64>().ok());
+    match operator {
+        "In" => values.any(|it| Some(it.as_ref()) == label),
+        "NotIn" => values.all(|it| Some(it.as_ref()) != label),
+        "Exists" => label.is_some(),
+        "DoesNotExist" => label.is_none(),
+        "Gt" | "Lt" => {
+            let numbers = label
+                .and_then(number)
+                .zip(values.next().and_then(|it| number(it.as_ref())));
+            numbers.is_some_and(|(own, limit)| {
+                if operator == "Gt" {
+                    own > limit
+                } else {
+                    own < limit
+                }
+            })
         }
-    };
-    equal && items(&selector["matchExpressions"]).all(matches)
+        _ => false,
+    }
 }
 
 /// A selector as text, sorted: `a=b,c in (d,e)`. A plain map counts as `matchLabels`.
@@ -76,7 +104,7 @@ pub fn validate(selector: &Value, path: &str) -> Vec<Cause> {
 }
 
 /// What is wrong with the key of an expression, and with its values as those of a label.
-pub fn key_and_values(expression: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn key_and_values(expression: &Value, path: &str) -> Vec<Cause> {
     let key = text(&expression["key"]);
     let mut causes: Vec<Cause> =
         invalid(&format!("{path}.key"), key, names::qualified(key)).collect();
@@ -89,7 +117,7 @@ pub fn key_and_values(expression: &Value, path: &str) -> Vec<Cause> {
 
 /// Some operators need values (`several`), some exactly one (`single`), and `Exists` and
 /// `DoesNotExist` none. There are no others.
-pub fn number_of_values(
+pub(crate) fn number_of_values(
     expression: &Value,
     path: &str,
     several: &[&str],

@@ -11,7 +11,7 @@ const PROTOCOLS: &[&str] = &["SCTP", "TCP", "UDP"];
 const RANGE: &str = "must be between 1 and 65535, inclusive";
 
 /// Problems of all ports in the `spec` of a Service.
-pub fn validate(spec: &Value) -> Vec<Cause> {
+pub(crate) fn validate(spec: &Value) -> Vec<Cause> {
     let ports = &spec["ports"];
     let count = items(ports).count();
     let mut causes = Vec::new();

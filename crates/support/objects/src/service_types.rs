@@ -15,7 +15,7 @@ const FAMILY_POLICIES: &[&str] = &["PreferDualStack", "RequireDualStack", "Singl
 const LONGEST_AFFINITY: i64 = 86400;
 
 /// Problems of the `spec` of a Service with its type.
-pub fn validate(spec: &Value) -> Vec<Cause> {
+pub(crate) fn validate(spec: &Value) -> Vec<Cause> {
     let of = text(&spec["type"]);
     let mut causes = Vec::new();
     if matches!(of, "LoadBalancer" | "NodePort") && spec["clusterIPs"][0] == "None" {

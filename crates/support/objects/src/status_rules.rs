@@ -17,7 +17,7 @@ const NO_ADDRESS: &str = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8
 const POD_CONDITIONS: &[&str] = &["Initialized", "PodScheduled", "Ready"];
 
 /// What is wrong with a new status of a built-in kind.
-pub fn validate(group: &str, kind: &str, object: &Value, old: &Value) -> Vec<Cause> {
+pub(crate) fn validate(group: &str, kind: &str, object: &Value, old: &Value) -> Vec<Cause> {
     let status = &object["status"];
     match (group, kind) {
         ("apps", _) | ("", "ReplicationController") => workload(kind, status, &old["status"]),

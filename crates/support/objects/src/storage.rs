@@ -40,7 +40,7 @@ const NOT_A_SOURCE: &[&str] = &[
 ];
 
 /// A volume is a file system and outlives its claim.
-pub fn volume_defaults(volume: &mut Value) {
+pub(crate) fn volume_defaults(volume: &mut Value) {
     set_default(volume, "spec", json!({}));
     let spec = &mut volume["spec"];
     set_default(spec, "volumeMode", "Filesystem".into());
@@ -61,7 +61,7 @@ pub fn note_phase_change(volume: &mut Value, old: &Value, now: &str) {
 }
 
 /// A volume says how much, how and where.
-pub fn validate_volume(volume: &Value) -> Vec<Cause> {
+pub(crate) fn validate_volume(volume: &Value) -> Vec<Cause> {
     let spec = &volume["spec"];
     let mut causes = Vec::new();
     if items(&spec["accessModes"]).next().is_none() {
@@ -203,7 +203,7 @@ pub(super) fn validate_access(modes: &Value) -> Vec<Cause> {
 }
 
 /// A volume stays where it is.
-pub fn validate_volume_update(volume: &Value, old: &Value) -> Vec<Cause> {
+pub(crate) fn validate_volume_update(volume: &Value, old: &Value) -> Vec<Cause> {
     let mut causes = Vec::new();
     let source = |volume: &Value| {
         let mut source = volume["spec"].clone();

@@ -13,13 +13,13 @@ const RECLAIM_POLICIES: &[&str] = &["Delete", "Retain"];
 const BINDING_MODES: &[&str] = &["Immediate", "WaitForFirstConsumer"];
 
 /// Volumes of a class are made at once and deleted with their claim.
-pub fn defaults(class: &mut Value) {
+pub(crate) fn defaults(class: &mut Value) {
     set_default(class, "reclaimPolicy", "Delete".into());
     set_default(class, "volumeBindingMode", "Immediate".into());
 }
 
 /// A class has a driver, and may say where its volumes can be.
-pub fn validate(class: &Value) -> Vec<Cause> {
+pub(crate) fn validate(class: &Value) -> Vec<Cause> {
     let (provisioner, policy) = (&class["provisioner"], &class["reclaimPolicy"]);
     let mut causes = Vec::new();
     if text(provisioner).is_empty() {
@@ -81,7 +81,7 @@ fn validate_values(values: &Value, path: &str) -> Vec<Cause> {
 }
 
 /// Volumes of one class are alike, whenever they were made.
-pub fn validate_update(class: &Value, old: &Value) -> Vec<Cause> {
+pub(crate) fn validate_update(class: &Value, old: &Value) -> Vec<Cause> {
     let mut causes = Vec::new();
     for field in ["parameters", "provisioner", "reclaimPolicy"] {
         if class[field] != old[field] {

@@ -6,7 +6,7 @@ use super::values::{fields, items_mut, set_default, text};
 use super::{claims, images};
 
 /// Defaults of a volume of a pod. One from nowhere is empty.
-pub fn pod_volume(volume: &mut Value) {
+pub(crate) fn pod_volume(volume: &mut Value) {
     if fields(volume).all(|(name, value)| name == "name" || value.is_null()) {
         volume["emptyDir"] = json!({});
     }
@@ -37,7 +37,7 @@ pub fn pod_volume(volume: &mut Value) {
 }
 
 /// The fields of Pods that are referred to are those of the first version.
-pub fn referred_fields(items: Option<&mut Value>, reference: &str) {
+pub(crate) fn referred_fields(items: Option<&mut Value>, reference: &str) {
     for item in items_mut(items) {
         if let Some(reference) = item.pointer_mut(reference).filter(|it| it.is_object()) {
             set_default(reference, "apiVersion", "v1".into());
@@ -46,7 +46,7 @@ pub fn referred_fields(items: Option<&mut Value>, reference: &str) {
 }
 
 /// Defaults of the sources that both volumes of Pods and PersistentVolumes can have.
-pub fn sources(volume: &mut Value) {
+pub(crate) fn sources(volume: &mut Value) {
     for (name, source) in volume.as_object_mut().into_iter().flatten() {
         let usual: &[(&str, &str)] = match name.as_str() {
             "azureDisk" => &[

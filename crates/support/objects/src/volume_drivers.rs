@@ -14,7 +14,7 @@ const GROUP_POLICIES: &[&str] = &["File", "None", "ReadWriteOnceWithFSType"];
 const LIFECYCLE_MODES: &[&str] = &["Persistent", "Ephemeral"];
 
 /// What a driver needs of the cluster unless it says otherwise.
-pub fn defaults(driver: &mut Value) {
+pub(crate) fn defaults(driver: &mut Value) {
     set_default(driver, "spec", json!({}));
     let spec = &mut driver["spec"];
     for (field, value) in [
@@ -31,7 +31,7 @@ pub fn defaults(driver: &mut Value) {
 }
 
 /// What is wrong with an object of one of these kinds.
-pub fn validate(kind: &str, object: &Value) -> Vec<Cause> {
+pub(crate) fn validate(kind: &str, object: &Value) -> Vec<Cause> {
     let spec = &object["spec"];
     match kind {
         "CSIDriver" => validate_driver(spec),
@@ -102,7 +102,7 @@ fn validate_attachment(spec: &Value) -> Vec<Cause> {
 }
 
 /// What others rely on stays.
-pub fn validate_update(kind: &str, object: &Value, old: &Value) -> Vec<Cause> {
+pub(crate) fn validate_update(kind: &str, object: &Value, old: &Value) -> Vec<Cause> {
     // One field has another name in errors.
     let fixed: &[(&str, &str)] = match kind {
         "CSIDriver" => &[

@@ -45,7 +45,7 @@ const HOST_PATHS: &[&str] = &[
 ];
 
 /// Problems of the sources of a volume; `path` leads to what has them.
-pub fn validate(volume: &Value, path: &str) -> Vec<Cause> {
+pub(crate) fn validate(volume: &Value, path: &str) -> Vec<Cause> {
     let mut causes = missing(volume, NEEDED, path);
     let host = &volume["hostPath"];
     if text(&host["path"]).split('/').any(|part| part == "..") {
@@ -79,7 +79,7 @@ pub fn validate(volume: &Value, path: &str) -> Vec<Cause> {
 }
 
 /// Problems of the name of a driver, which is that of a domain, in letters of any case.
-pub fn driver_name(name: &Value, field: &str) -> Vec<Cause> {
+pub(crate) fn driver_name(name: &Value, field: &str) -> Vec<Cause> {
     let mut causes = Vec::new();
     if text(name).is_empty() {
         causes.push(Cause::required(field, ""));
@@ -93,7 +93,7 @@ pub fn driver_name(name: &Value, field: &str) -> Vec<Cause> {
 }
 
 /// What sources do not have though they need it, by the names of both.
-pub fn missing(volume: &Value, needed: &[(&str, &[&str])], path: &str) -> Vec<Cause> {
+pub(crate) fn missing(volume: &Value, needed: &[(&str, &[&str])], path: &str) -> Vec<Cause> {
     let is_missing = |value: &Value| {
         text(value).is_empty() && items(value).next().is_none() && !value.is_object()
     };

@@ -20,7 +20,7 @@ const REVIEW_VERSIONS: &[&str] = &["v1", "v1beta1"];
 const MAX_CONDITIONS: usize = 64;
 
 /// What is wrong with a configuration of webhooks.
-pub fn validate(configuration: &Value) -> Vec<Cause> {
+pub(crate) fn validate(configuration: &Value) -> Vec<Cause> {
     let mut causes = Vec::new();
     let mut known = BTreeSet::new();
     for (index, webhook) in items(&configuration["webhooks"]).enumerate() {

@@ -23,7 +23,7 @@ const STATEFUL_SET_FIELDS: &[&str] = &[
 ];
 
 /// What is wrong with a workload. `old` is what it was before an update.
-pub fn validate(kind: &str, object: &Value, old: Option<&Value>) -> Vec<Cause> {
+pub(crate) fn validate(kind: &str, object: &Value, old: Option<&Value>) -> Vec<Cause> {
     let spec = &object["spec"];
     match kind {
         "Job" => return job_rules::validate_job(object),
@@ -346,7 +346,7 @@ fn validate_stateful_set(spec: &Value) -> Vec<Cause> {
 }
 
 /// What may not change of a workload.
-pub fn validate_update(kind: &str, object: &Value, old: &Value) -> Vec<Cause> {
+pub(crate) fn validate_update(kind: &str, object: &Value, old: &Value) -> Vec<Cause> {
     if kind == "Job" {
         return job_rules::validate_job_update(object, old);
     }

@@ -158,7 +158,7 @@ pub fn count_template(daemon_set: &mut Value, old: &Value) {
 }
 
 /// The labels by which the Pods of a Job are known.
-pub fn own_labels(job: &Value) -> Value {
+pub(crate) fn own_labels(job: &Value) -> Value {
     let (uid, name) = (&job["metadata"]["uid"], &job["metadata"]["name"]);
     json!({
         CONTROLLER_UID: text(uid), "batch.kubernetes.io/job-name": text(name),
@@ -196,7 +196,7 @@ pub fn select_own_pods(job: &mut Value) {
 }
 
 /// A budget has one limit, which is a number or a share.
-pub fn validate_budget(budget: &Value) -> Vec<Cause> {
+pub(crate) fn validate_budget(budget: &Value) -> Vec<Cause> {
     let spec = &budget["spec"];
     let mut causes = Vec::new();
     if !spec["minAvailable"].is_null() && !spec["maxUnavailable"].is_null() {
@@ -219,7 +219,7 @@ pub fn validate_budget(budget: &Value) -> Vec<Cause> {
 }
 
 /// What is wrong with a number or a share of the whole.
-pub fn share_problem(value: &Value) -> Option<&'static str> {
+pub(crate) fn share_problem(value: &Value) -> Option<&'static str> {
     match value {
         Value::Number(number) if number.as_i64().is_some_and(|n| n < 0) => {
             Some("must be greater than or equal to 0")

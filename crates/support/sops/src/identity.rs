@@ -53,7 +53,7 @@ impl Identity {
 
     /// The keys in a text, outside of its comments.
     pub fn all(text: &str) -> impl Iterator<Item = Self> {
-        let lines = text.trim_start_matches('\u{feff}').lines();
+        let lines = text.lines();
         let lines = lines.filter(|line| !line.trim_start().starts_with('#'));
         lines.flat_map(str::split_whitespace).filter_map(|word| {
             let classic = word.parse().map(Key::Classic);

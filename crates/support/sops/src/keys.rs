@@ -54,7 +54,7 @@ impl Keys {
     }
 
     /// The keys that these variables lead to. Programs are looked for in their `PATH`.
-    pub fn from_variables(variables: &[(&str, &str)]) -> Self {
+    pub(crate) fn from_variables(variables: &[(&str, &str)]) -> Self {
         let variables = variables.iter();
         Self {
             variables: variables
@@ -222,7 +222,7 @@ fn text(bytes: Vec<u8>) -> Found {
             "protected by a passphrase; set {KEY_COMMAND} to `age --decrypt FILE`"
         ));
     }
-    let text = nico_yaml::decode(bytes).ok_or("not text")?;
+    let text = nico_yaml::decode(&Zeroizing::new(bytes)).map_err(|it| it.to_string())?;
     Ok(Zeroizing::new(text))
 }
 

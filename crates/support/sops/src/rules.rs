@@ -3,7 +3,7 @@
 use std::path::{Component, Path, PathBuf};
 use std::{fmt, fs};
 
-use nico_yaml::{Node, Origin};
+use nico_yaml::Node;
 use regex::Regex;
 
 use crate::encrypt::{self, failed};
@@ -48,10 +48,7 @@ impl Rules {
             file: file.clone(),
             reason,
         })?;
-        let text = nico_yaml::decode(bytes).ok_or_else(|| Error::Invalid {
-            origin: Origin::new(&file, 0),
-            problem: "the file is neither UTF-8 nor UTF-16; save it as UTF-8".to_owned(),
-        })?;
+        let text = nico_yaml::decode(&bytes).map_err(|it| it.in_file(&file))?;
         Ok(Some(Self {
             start: start.to_owned(),
             ..Self::parse(&text, folder)?
@@ -102,7 +99,7 @@ impl Rules {
     /// If no rule is for the file, if the text is no mapping or is encrypted already, or if the rule needs the
     /// program `sops` and that fails.
     pub fn encrypt(&self, path: &Path, text: &str) -> Result<String, Error> {
-        let (file, text) = (self.name(path), text.trim_start_matches('\u{feff}'));
+        let file = self.name(path);
         let Some(rule) = self.rule(&file)? else {
             let rules = self.folder.join(NAME).display().to_string();
             return Err(Error::NoRule { file, rules });

@@ -26,6 +26,21 @@ pub fn abridge(message: String, bytes: usize) -> String {
     format!("{}…{}", &message[..head], &message[tail..])
 }
 
+/// A number with its noun, as in `2 files`.
+pub fn count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+/// The first `limit` items, and the number of the others: `a, b and 3 more`.
+pub fn list(items: impl IntoIterator<Item = impl ToString>, limit: usize) -> String {
+    let mut items = items.into_iter();
+    let shown = Vec::from_iter(items.by_ref().take(limit).map(|it| it.to_string())).join(", ");
+    match items.count() {
+        0 => shown,
+        more => format!("{shown} and {more} more"),
+    }
+}
+
 /// A number of bytes in decimal units, with two or three digits: `1.2 GB`, `512 GB`.
 pub fn size(bytes: u64) -> String {
     let units = [(1e12, "TB"), (1e9, "GB"), (1e6, "MB"), (1e3, "kB")];

@@ -1,25 +1,41 @@
 //! Encodings of text files, as editors save them.
 
-/// Decodes UTF-8, or UTF-16 with a byte order mark, and removes the mark. Text with NUL is rejected, because it
-/// is probably in another encoding.
-pub fn decode(bytes: Vec<u8>) -> Option<String> {
-    let mut text = decode_utf_16(&bytes).or_else(|| String::from_utf8(bytes).ok())?;
-    // Removing the mark in place leaves no copy of a secret behind.
-    text.drain(..text.len() - text.trim_start_matches('\u{feff}').len());
-    (!text.contains('\0')).then_some(text)
+use encoding_rs::UTF_8;
+
+use crate::error::{Error, Origin};
+
+/// The place at which a file stops being text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("line {line} is not valid UTF-8; save the file as UTF-8")]
+pub struct NotText {
+    /// The line, from 1.
+    pub line: usize,
+    /// The length of the text before the place.
+    pub offset: usize,
 }
 
-/// Decodes UTF-16 with a byte order mark, and removes the mark. Returns `None` for any other encoding.
-pub fn decode_utf_16(bytes: &[u8]) -> Option<String> {
-    let (units, unit): (_, fn([u8; 2]) -> u16) = match bytes.as_chunks::<2>() {
-        // The byte order mark of UTF-32 starts like that of UTF-16.
-        ([_, [0, 0], ..], _) => return None,
-        ([[0xff, 0xfe], units @ ..], []) => (units, u16::from_le_bytes),
-        ([[0xfe, 0xff], units @ ..], []) => (units, u16::from_be_bytes),
-        _ => return None,
-    };
-    let letters = char::decode_utf16(units.iter().copied().map(unit));
-    letters.map(Result::ok).collect()
+impl NotText {
+    /// The same error, in a file.
+    pub fn in_file(self, file: &str) -> Error {
+        let message = "the text is not valid UTF-8; save the file as UTF-8";
+        Error::new(Some(&Origin::new(file, self.line)), message)
+    }
+}
+
+/// Decodes UTF-8, or UTF-16 with a byte order mark, and removes the mark.
+///
+/// # Errors
+/// If the bytes are malformed or contain NUL, as those of any other wide encoding do.
+pub fn decode(bytes: &[u8]) -> Result<String, NotText> {
+    let (text, _, is_malformed) = UTF_8.decode(bytes);
+    let malformed = is_malformed.then(|| text.find(char::REPLACEMENT_CHARACTER));
+    match text.find('\0').into_iter().chain(malformed.flatten()).min() {
+        None => Ok(text.into_owned()),
+        Some(offset) => Err(NotText {
+            line: 1 + text[..offset].matches('\n').count(),
+            offset,
+        }),
+    }
 }
 
 /// A text in the encoding of another file: UTF-8 or UTF-16, with the byte order mark if that has one.
@@ -40,10 +56,10 @@ mod tests {
     #[test]
     fn byte_order_marks_are_understood() {
         for bytes in [&b"\xef\xbb\xbfa"[..], b"\xff\xfea\0", b"\xfe\xff\0a"] {
-            assert_eq!(decode(bytes.to_vec()).as_deref(), Some("a"));
+            assert_eq!(decode(bytes).as_deref(), Ok("a"));
         }
-        for bytes in [&b"caf\xe9"[..], b"a\0:\0", b"\xff\xfe\0\0a\0\0\0"] {
-            assert_eq!(decode(bytes.to_vec()), None);
+        for bytes in [&b"\ncaf\xe9"[..], b"\n\0:\0", b"\xff\xfe\n\0\0\xd8"] {
+            assert_eq!(decode(bytes).unwrap_err().line, 2);
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::encoding::decode;
 use crate::error::{Error, Origin};
 use crate::node::{Node, Value};
 use crate::read::{Dialect, read_as};
-use crate::{lenient, scalar, spaces};
+use crate::{Normalized, scalar, spaces};
 
 /// A Kubernetes object from a file. It has no `Debug`, because it may be a Secret.
 pub struct Manifest {
@@ -32,16 +32,7 @@ pub struct Manifest {
 /// If the file has a syntax error or contains something other than objects. The error names `file`, the line and
 /// the cause, and quotes no value.
 pub fn read_manifests(bytes: &[u8], file: &str) -> Result<Vec<Manifest>, Error> {
-    let decoded = decode(bytes.to_vec());
-    let is_lossy = decoded.is_none();
-    if is_lossy && bytes.contains(&0) {
-        let message =
-            "the file is neither UTF-8 nor UTF-16 with a byte order mark; save it as UTF-8";
-        return Err(Error::new(Some(&Origin::new(file, 0)), message));
-    }
-    let text = decoded.unwrap_or_else(|| String::from_utf8_lossy(bytes).into_owned());
-    // Concatenated files can each start with a byte order mark.
-    let mut text = text.replace("\n\u{feff}", "\n");
+    let mut text = decode(bytes).map_err(|it| it.in_file(file))?;
     // kubectl completes the last line, which matters in a block scalar.
     if !text.ends_with('\n') {
         text.push('\n');
@@ -49,7 +40,7 @@ pub fn read_manifests(bytes: &[u8], file: &str) -> Result<Vec<Manifest>, Error> 
     spaces::check(&text, file)?;
     let mut manifests = Vec::new();
     for document in documents(&text, file)? {
-        check_scalars(&document, is_lossy)?;
+        check_scalars(&document)?;
         flatten(document, &mut manifests)?;
     }
     Ok(manifests)
@@ -57,7 +48,7 @@ pub fn read_manifests(bytes: &[u8], file: &str) -> Result<Vec<Manifest>, Error> 
 
 /// Parses a sequence of JSON values, or YAML.
 fn documents(text: &str, file: &str) -> Result<Vec<Node>, Error> {
-    let yaml = || read_as(Dialect::Kubectl, &lenient::normalize(text), file, 1);
+    let yaml = || read_as(Dialect::Kubectl, Normalized::of(text).text(), file, 1);
     if !text.trim_start().starts_with('{') {
         return yaml();
     }
@@ -154,21 +145,12 @@ pub(crate) fn fields(children: Vec<Node>) -> Result<Vec<(String, Node)>, Error> 
     Ok(fields)
 }
 
-/// Rejects values that JSON cannot represent. Bytes that are not UTF-8 are accepted only in comments: kubectl
-/// silently replaces them, which would corrupt a value.
-fn check_scalars(node: &Node, is_lossy: bool) -> Result<(), Error> {
-    let mut texts = node
-        .fields()
-        .iter()
-        .map(|(key, _)| &**key)
-        .chain(node.text());
-    if is_lossy && texts.any(|text| text.contains(char::REPLACEMENT_CHARACTER)) {
-        return Err(node.error("the text is not valid UTF-8; save the file as UTF-8"));
-    }
+/// Rejects values that JSON cannot represent.
+fn check_scalars(node: &Node) -> Result<(), Error> {
     if matches!(&node.value, Value::Plain(text) if text != "<<" && node.to_json().is_string()) {
         return Err(node.error("JSON has no infinity or NaN; quote the value"));
     }
-    (node.children().into_iter()).try_for_each(|child| check_scalars(child, is_lossy))
+    node.children().into_iter().try_for_each(check_scalars)
 }
 
 /// Adds an object, or the items of a list. As in kubectl, any object with `items` is a list.
@@ -328,7 +310,7 @@ mod tests {
                 "f:5: the values of stringData must be strings",
             ),
             (
-                secret(b"# caf\xe9\ntype: hunter2\xe9"),
+                secret(b"# cafe\ntype: hunter2\xe9"),
                 "f:5: the text is not valid UTF-8",
             ),
             (secret(b"a: {{ hunter2 }}"), "f:4: a key must be a string"),
@@ -346,10 +328,7 @@ mod tests {
                 format!("{JSON}\n{JSON}\n{{\"a\" \"hunter2\"}}").into_bytes(),
                 "f:3: invalid JSON: expected `:`",
             ),
-            (
-                b"a\0:\0".to_vec(),
-                "f: the file is neither UTF-8 nor UTF-16",
-            ),
+            (b"a\0:\0".to_vec(), "f:1: the text is not valid UTF-8"),
         ] {
             let error = read_manifests(&bytes, "f").err().unwrap().to_string();
             assert!(

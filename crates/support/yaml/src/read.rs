@@ -34,7 +34,6 @@ pub(crate) fn read_as(
     file: &str,
     first_line: usize,
 ) -> Result<Vec<Node>, Error> {
-    let text = text.trim_start_matches('\u{feff}');
     let start = Origin::new(file, first_line);
     if text.contains('\0') {
         let message = "the text contains NUL bytes and may be UTF-16; save it as UTF-8";

@@ -61,12 +61,12 @@ pub fn number(text: &str) -> Option<String> {
 }
 
 /// True if the text is read as something else than a string.
-pub fn has_type(text: &str) -> bool {
+pub(crate) fn has_type(text: &str) -> bool {
     is_null(text) || boolean(text).is_some() || number(text).is_some()
 }
 
 /// True if Go quotes the text, lest any reader take it for something else than a string.
-pub fn is_ambiguous(text: &str) -> bool {
+pub(crate) fn is_ambiguous(text: &str) -> bool {
     let is_digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
     let is_sexagesimal = text.split_once(':').is_some_and(|(first, rest)| {
         let is_below_sixty = |part: &str| is_digits(part) && (part.len(), part) < (2, "60");

@@ -27,22 +27,24 @@ pub(crate) fn check(text: &str, file: &str) -> Result<(), Error> {
             .into_iter()
             .flatten()
             .filter_map(|it| it.chars().next());
-        if let Some(space) =
-            firsts.find(|it| it.is_whitespace() && !it.is_ascii() && !it.is_control())
-        {
-            let name = if space == '\u{a0}' {
-                "a no-break space"
-            } else {
-                "a special space"
-            };
-            let message = format!(
-                "the line has {name} (U+{:04X}); replace it with an ordinary one",
-                u32::from(space)
-            );
+        if let Some(space) = firsts.find_map(special_space) {
+            let message = format!("the line has {space}");
             return Err(Error::new(Some(&Origin::new(file, index + 1)), message));
         }
     }
     Ok(())
+}
+
+/// Names a character that only looks like a space, and says what to do about it.
+pub fn special_space(character: char) -> Option<String> {
+    let kind = if character == '\u{a0}' {
+        "no-break"
+    } else {
+        "special"
+    };
+    let code = u32::from(character);
+    (character.is_whitespace() && !character.is_ascii() && !character.is_control())
+        .then(|| format!("a {kind} space (U+{code:04X}); replace it with an ordinary one"))
 }
 
 #[cfg(test)]

@@ -53,9 +53,8 @@ impl Folder {
         let Some(bytes) = self.bytes(name)? else {
             return Ok(None);
         };
-        let text = nico_yaml::decode(bytes).ok_or_else(|| {
-            Mistake::new(name, 0, "", "the file is not valid text; save it as UTF-8")
-        })?;
+        let text = nico_yaml::decode(&bytes)
+            .map_err(|it| Mistake::new(name, it.line, "", it.in_file(name).message()))?;
         Ok(Some(text.replace("\r\n", "\n")))
     }
 

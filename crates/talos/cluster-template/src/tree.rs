@@ -45,10 +45,10 @@ fn unreadable(file: &str, text: &str, line: usize, message: impl Into<String>) -
     let near = text.lines().zip(1..=line).skip(line.saturating_sub(2));
     for (written, line) in near {
         let written = written.split('#').next().unwrap_or_default();
-        let cause = if written.contains('\u{a0}') {
-            "a non-breaking space; replace it with a normal space"
+        let cause = if let Some(space) = written.chars().find_map(nico_yaml::special_space) {
+            space
         } else if written.contains(['“', '”', '„', '‘', '’']) {
-            "a typographic quote; replace it with a straight quote"
+            "a typographic quote; replace it with a straight quote".to_owned()
         } else {
             continue;
         };

@@ -112,7 +112,7 @@ impl Dialer {
 
     /// The same through another proxy than that of the environment.
     #[must_use]
-    pub fn with_proxy(self, proxy: Proxy) -> Self {
+    pub(crate) fn with_proxy(self, proxy: Proxy) -> Self {
         Self { proxy, ..self }
     }
 
@@ -125,11 +125,6 @@ impl Dialer {
             call_timeout: call,
             ..self
         }
-    }
-
-    /// The credentials, unless it is anonymous.
-    pub fn credentials(&self) -> Option<&Credentials> {
-        self.credentials.as_ref()
     }
 
     /// Whether its credentials have the role `os:admin`.

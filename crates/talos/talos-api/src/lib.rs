@@ -26,5 +26,5 @@ pub use discovery::{Node, discover};
 pub use error::{Error, ErrorKind};
 pub use messages::{ApplyMode, RebootMode};
 pub use proxy::{Proxy, ProxyError};
-pub use talosconfig::{Context, TalosconfigError, default_talosconfig, issue_talosconfig};
+pub use talosconfig::{Context, TalosconfigError, issue_talosconfig};
 pub use tls::{Fingerprint, FingerprintError};

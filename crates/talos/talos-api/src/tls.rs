@@ -6,13 +6,11 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor};
-use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::sign::SingleCertAndKey;
-use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, SignatureScheme};
+use rustls::{CertificateError, ClientConfig};
 use sha2::{Digest, Sha256};
 
 use crate::credentials::Credentials;
@@ -29,7 +27,7 @@ pub struct FingerprintError;
 
 impl Fingerprint {
     /// That of the key in a certificate, given as DER; none if it is no certificate.
-    pub fn of_certificate(certificate: &[u8]) -> Option<Self> {
+    pub(crate) fn of_certificate(certificate: &[u8]) -> Option<Self> {
         let (_, certificate) = x509_parser::parse_x509_certificate(certificate).ok()?;
         Some(Self(Sha256::digest(certificate.public_key().raw).into()))
     }
@@ -70,16 +68,18 @@ pub(crate) enum Trust {
 
 impl Trust {
     pub(crate) fn client_config(&self) -> Arc<ClientConfig> {
-        let provider = nico_tls::provider();
-        let verifier = Verifier {
-            trust: self.clone(),
-            algorithms: provider.signature_verification_algorithms,
-        };
-        let builder = ClientConfig::builder_with_provider(Arc::new(provider))
-            .with_safe_default_protocol_versions()
-            .expect("ring has ciphers for the default versions")
-            .dangerous()
-            .with_custom_certificate_verifier(Arc::new(verifier));
+        let trust = self.clone();
+        let builder = nico_tls::client(move |shown| match &trust {
+            Self::Cluster(credentials) => shown
+                .check_issuer(&credentials.roots)
+                .and_then(|()| shown.check_name()),
+            Self::Key(pinned)
+                if Fingerprint::of_certificate(shown.certificate) != Some(*pinned) =>
+            {
+                Err(CertificateError::ApplicationVerificationFailure.into())
+            }
+            Self::Key(_) | Self::Any => Ok(()),
+        });
         let mut config = match self {
             Self::Cluster(credentials) => {
                 let identity = SingleCertAndKey::from(Arc::clone(&credentials.identity));
@@ -136,58 +136,4 @@ pub(crate) fn is_signed_by(credentials: &Credentials, chain: &[CertificateDer<'_
         verified.ok()
     };
     signed().is_some()
-}
-
-/// Checks the certificate as the trust says, and in any case that the node has its key.
-#[derive(Debug)]
-struct Verifier {
-    trust: Trust,
-    algorithms: WebPkiSupportedAlgorithms,
-}
-
-impl ServerCertVerifier for Verifier {
-    fn verify_server_cert(
-        &self,
-        own: &CertificateDer<'_>,
-        others: &[CertificateDer<'_>],
-        name: &ServerName<'_>,
-        _ocsp: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        match &self.trust {
-            Trust::Cluster(credentials) => {
-                let (own, roots) = (ParsedCertificate::try_from(own)?, &credentials.roots);
-                let algorithms = self.algorithms.all;
-                verify_server_cert_signed_by_trust_anchor(&own, roots, others, now, algorithms)?;
-                rustls::client::verify_server_name(&own, name)?;
-            }
-            Trust::Key(pinned) if Fingerprint::of_certificate(own) != Some(*pinned) => {
-                return Err(CertificateError::ApplicationVerificationFailure.into());
-            }
-            Trust::Key(_) | Trust::Any => {}
-        }
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls12_signature(message, certificate, signature, &self.algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls13_signature(message, certificate, signature, &self.algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
-    }
 }

@@ -1,9 +1,9 @@
 //! One document of a configuration or a patch, and its identity.
 
+use nico_yaml::{Error, Node};
+
 use crate::path::Path;
 use crate::schema::{self, Shape};
-use crate::yaml::Error;
-use crate::yaml::Node;
 
 /// The name of the document with `machine` and `cluster`, which has no kind.
 pub(crate) const LEGACY: &str = "v1alpha1";

@@ -108,11 +108,6 @@ impl Installer {
     pub fn repository(&self) -> &str {
         Reference::of(&self.0).repository
     }
-
-    /// The digest that pins it.
-    pub fn digest(&self) -> Option<&str> {
-        Reference::of(&self.0).digest
-    }
 }
 
 impl FromStr for Installer {

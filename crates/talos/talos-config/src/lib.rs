@@ -27,8 +27,6 @@ pub use compare::{Difference, Edit, Effect, compare, edits, reboot_reasons};
 pub use configuration::{Configuration, InstallDisk};
 pub use generate::{Cni, Input, generate};
 pub use image::{Installer, InstallerError};
-pub use nico_yaml as yaml;
-pub use nico_yaml::{Error, Origin};
 pub use patch::Patch;
 pub use role::{Component, Role};
 pub use schematic::Schematic;

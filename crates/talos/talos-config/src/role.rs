@@ -73,7 +73,7 @@ impl Component {
     }
 
     /// The image that Talos generates for a version of Kubernetes.
-    pub fn default_image(self, version: Version) -> String {
+    pub(crate) fn default_image(self, version: Version) -> String {
         match self {
             Self::Kubelet => format!("ghcr.io/siderolabs/kubelet:v{version}"),
             _ => format!("registry.k8s.io/{self}:v{version}"),

@@ -3,8 +3,9 @@
 //! From `pkg/machinery/config/types`. This is no complete schema: a field that is not named here
 //! keeps its spelling, so that the node reads it as it would have read the patch.
 
+use nico_yaml::{Node, Value, scalar};
+
 use crate::path::{Path, is_among};
-use crate::yaml::{Node, Value, scalar};
 
 /// The Go type of a map.
 #[derive(Clone, Copy, PartialEq, Eq)]

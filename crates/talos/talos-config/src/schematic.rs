@@ -2,10 +2,9 @@
 
 use std::fmt;
 
+use nico_yaml as yaml;
+use nico_yaml::{Error, Node, Value, scalar};
 use sha2::{Digest, Sha256};
-
-use crate::yaml::Error;
-use crate::yaml::{self, Node, Value, scalar};
 
 /// The customization of an image: extensions, kernel arguments, overlay.
 #[derive(Clone, PartialEq, Eq)]

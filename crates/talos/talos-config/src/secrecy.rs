@@ -1,7 +1,8 @@
 //! Values that are never shown: by their place, by the name of their field, or by their looks.
 
+use nico_yaml::Node;
+
 use crate::path::{Path, is_among};
-use crate::yaml::Node;
 
 const PLACES: &[&str] = &[
     "machine.ca",

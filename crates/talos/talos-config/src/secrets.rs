@@ -4,9 +4,8 @@ use std::fmt;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-
-use crate::yaml::{self, Node};
-use crate::yaml::{Error, Origin};
+use nico_yaml as yaml;
+use nico_yaml::{Error, Node, Origin};
 
 /// The keys and tokens of a cluster. `Debug` shows none of them.
 #[derive(Clone, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 //! Simple expressions in CEL, with which documents select disks and links, and the fields of old selectors.
 
-use crate::yaml::Node;
+use nico_yaml::Node;
 
 /// The fields of a `deviceSelector`, and what they test.
 const LINK: [(&str, &str); 4] = [

@@ -248,12 +248,12 @@ impl Cluster {
 
     /// Whether a node is drained before its reboot. The only control plane takes Kubernetes down
     /// with it, so its Pods have nowhere to go.
-    pub fn drains(&self, node: &Node) -> bool {
+    pub(crate) fn drains(&self, node: &Node) -> bool {
         !node.is_control_plane() || self.control_planes().count() > 1
     }
 
     /// Whether every control plane answers, and none has data of etcd.
-    pub fn has_no_etcd(&self) -> bool {
+    pub(crate) fn has_no_etcd(&self) -> bool {
         self.control_planes().all(|node| match &node.machine {
             Machine::Configured(host) => matches!(host.etcd, Etcd::Preparing),
             Machine::Maintenance { .. } => true,
@@ -268,7 +268,7 @@ impl Cluster {
     }
 
     /// The extensions of a node's new image: from the repository, or from a node that runs it.
-    pub fn extensions_of<'a>(&'a self, node: &'a Node) -> Option<&'a [String]> {
+    pub(crate) fn extensions_of<'a>(&'a self, node: &'a Node) -> Option<&'a [String]> {
         let schematic = node.schematic();
         if schematic == Some(PLAIN_SCHEMATIC) {
             return Some(&[]);
@@ -337,18 +337,18 @@ impl Node {
     }
 
     /// Whether it runs the image of the repository.
-    pub fn is_upgraded(&self) -> bool {
+    pub(crate) fn is_upgraded(&self) -> bool {
         self.host().is_some_and(|host| host.runs(&self.installer))
     }
 
     /// Whether it has booted since its note was written.
-    pub fn has_rebooted(&self) -> bool {
+    pub(crate) fn has_rebooted(&self) -> bool {
         let both = self.host().zip(self.note());
         both.is_some_and(|(host, note)| host.has_rebooted_since(note))
     }
 
     /// Whether a noted installation or reboot may still lie ahead of it.
-    pub fn awaits_reboot(&self) -> bool {
+    pub(crate) fn awaits_reboot(&self) -> bool {
         let Some(note) = self.note().filter(|note| note.is_committed()) else {
             return false;
         };

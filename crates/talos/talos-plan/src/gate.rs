@@ -90,12 +90,12 @@ pub fn outage(request: &Request, other_control_planes: usize) -> Option<String> 
 
 /// Whether a disruption needs the Kubernetes API. An accepted node gets a configuration without it,
 /// since that may be what brings the API back.
-pub fn needs_api(request: &Request, target: &Node, disruption: Disruption) -> bool {
+pub(crate) fn needs_api(request: &Request, target: &Node, disruption: Disruption) -> bool {
     disruption != Disruption::Services || !request.accepts(&target.name)
 }
 
 /// Whether a node was reset or removed from etcd before, and is not missed by a reset of the next one.
-pub fn has_left(cluster: &Cluster, request: &Request, node: &Node) -> bool {
+pub(crate) fn has_left(cluster: &Cluster, request: &Request, node: &Node) -> bool {
     let is_out = match &node.machine {
         Machine::Maintenance { .. } => true,
         Machine::Configured(host) => {
@@ -110,7 +110,7 @@ pub fn has_left(cluster: &Cluster, request: &Request, node: &Node) -> bool {
 }
 
 /// Why a node is not a working part of the cluster, to follow its name.
-pub fn trouble(cluster: &Cluster, node: &Node) -> Option<String> {
+pub(crate) fn trouble(cluster: &Cluster, node: &Node) -> Option<String> {
     let host = match &node.machine {
         Machine::Configured(host) => host,
         Machine::Maintenance { .. } => return Some("is in maintenance mode".to_owned()),
@@ -140,7 +140,7 @@ pub fn trouble(cluster: &Cluster, node: &Node) -> Option<String> {
 
 /// Why a node of a new cluster is not there yet, to follow its name. Nodes are not Ready before there
 /// is a CNI, so only etcd counts.
-pub fn not_voting(cluster: &Cluster, node: &Node) -> Option<String> {
+pub(crate) fn not_voting(cluster: &Cluster, node: &Node) -> Option<String> {
     match node.host() {
         Some(host) if node.is_control_plane() && matches!(host.etcd, Etcd::Absent) => {
             Some("has not started etcd".to_owned())
@@ -151,7 +151,7 @@ pub fn not_voting(cluster: &Cluster, node: &Node) -> Option<String> {
 }
 
 /// Why a control plane is not a voting member of etcd that keeps up, to follow its name.
-pub fn member_trouble(cluster: &Cluster, node: &Node) -> Option<String> {
+pub(crate) fn member_trouble(cluster: &Cluster, node: &Node) -> Option<String> {
     let members = node.etcd().map_or(cluster.members(), |view| &view.members);
     let member = members.iter().find(|member| node.is(member));
     let view = match &node.host()?.etcd {

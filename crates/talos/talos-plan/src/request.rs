@@ -102,7 +102,7 @@ impl Goal {
     }
 
     /// Whether it makes nodes as the repository says, and so needs a repository without mistakes.
-    pub fn follows_repository(self) -> bool {
+    pub(crate) fn follows_repository(self) -> bool {
         matches!(
             self,
             Self::Plan | Self::Apply | Self::Upgrade | Self::UpgradeKubernetes
@@ -110,14 +110,14 @@ impl Goal {
     }
 
     /// Whether it is that goal, or shows what that would do.
-    pub fn covers(self, other: Self) -> bool {
+    pub(crate) fn covers(self, other: Self) -> bool {
         self == other || (self == Self::Plan && other.follows_repository())
     }
 }
 
 impl Request {
     /// Whether the node is to be worked on.
-    pub fn selects(&self, node: &Node) -> bool {
+    pub(crate) fn selects(&self, node: &Node) -> bool {
         self.nodes.is_empty() || self.nodes.contains(&node.name)
     }
 

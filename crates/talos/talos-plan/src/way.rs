@@ -50,7 +50,7 @@ impl Way {
     }
 
     /// What it does to its node.
-    pub fn disruption(self) -> Disruption {
+    pub(crate) fn disruption(self) -> Disruption {
         match self {
             Self::NoEffect | Self::NextUpgrade | Self::NoReboot => Disruption::Services,
             Self::Try | Self::Reboot | Self::Wipe => Disruption::Node,

@@ -3,15 +3,14 @@
 use std::time::{Duration, SystemTime};
 
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE, Engine as _};
+use nico_keys::{PrivateKey, pem, rsa_key};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     KeyUsagePurpose,
 };
-use rsa::pkcs1::EncodeRsaPrivateKey as _;
 use serde_json::{Value, json};
 
 use crate::error::Error;
-use crate::private_key::{PrivateKey, pem};
 
 /// The life of the certificate authorities.
 const TEN_YEARS: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
@@ -93,10 +92,4 @@ fn authority(part: DnType, name: &str, key: PrivateKey) -> Made<Value> {
     let certificate = pem("CERTIFICATE", parameters.self_signed(&key.pair)?.der());
     let [certificate, key] = [certificate, key.pem].map(|pem| BASE64_STANDARD.encode(pem));
     Ok(json!({"crt": certificate, "key": key}))
-}
-
-/// PKCS#1.
-pub(crate) fn rsa_key(bits: usize) -> Made<String> {
-    let key = rsa::PrivateKey::new(&mut rand::rng(), bits)?;
-    Ok(pem("RSA PRIVATE KEY", key.to_pkcs1_der()?.as_bytes()))
 }

@@ -3,7 +3,8 @@
 use std::io;
 use std::path::PathBuf;
 
-use nico_talos_config::{Origin, redact};
+use nico_talos_config::redact;
+use nico_yaml::Origin;
 
 /// A repository cannot be read, or a configuration cannot be made from it. No message has a secret.
 #[derive(Debug, thiserror::Error)]
@@ -134,8 +135,21 @@ impl From<nico_sops::Error> for Error {
     }
 }
 
-impl From<nico_talos_config::Error> for Error {
-    fn from(error: nico_talos_config::Error) -> Self {
+impl From<nico_template::Error> for Error {
+    fn from(error: nico_template::Error) -> Self {
+        match error {
+            nico_template::Error::Fails(origin, why) => {
+                Self::invalid(&origin, format!("the template fails: {why}"))
+            }
+            nico_template::Error::Unsupported(origin, what) => {
+                Self::unsupported(&origin, format!("{what} in this template"))
+            }
+        }
+    }
+}
+
+impl From<nico_yaml::Error> for Error {
+    fn from(error: nico_yaml::Error) -> Self {
         Self::Configuration(error.to_string())
     }
 }

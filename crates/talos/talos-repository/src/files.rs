@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 use nico_sops::{Decrypted, Keys};
-use nico_talos_config::Origin;
+use nico_yaml::Origin;
 
 use crate::error::Error;
 use crate::search;
@@ -58,9 +58,8 @@ impl Files {
     pub(crate) fn text(&self, path: &Path) -> Result<String, Error> {
         let file = self.name(path);
         match fs::read(path) {
-            Ok(bytes) => nico_yaml::decode(bytes).ok_or_else(|| {
-                let problem = "the file is neither UTF-8 nor UTF-16; save it as UTF-8";
-                Error::invalid(&Origin::new(&file, 0), problem)
+            Ok(bytes) => nico_yaml::decode(&bytes).map_err(|it| {
+                Error::invalid(&Origin::new(&file, it.line), it.in_file(&file).message())
             }),
             Err(reason) => Err(Error::Unreadable { file, reason }),
         }

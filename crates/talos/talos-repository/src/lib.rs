@@ -11,9 +11,9 @@
 //! | `search`, `files`, `talosconfig` | finding and reading files |
 //! | `talhelper`, `topf`, `rendered` | the three kinds of input |
 //! | `lag` | comparison with the inputs of the cluster template |
-//! | `secrets_file`, `bundle`, `private_key` | the cluster's secrets: their file, and new ones |
+//! | `secrets_file`, `bundle` | the cluster's secrets: their file, and new ones |
 //! | `encryption` | encryption for the recipients of that file |
-//! | `yaml`, `unknown`, `template` | checked access to YAML, ignored fields, Go templates |
+//! | `yaml`, `unknown`, `template` | checked access to YAML, ignored fields, the lines of templates |
 
 mod bundle;
 mod encryption;
@@ -21,7 +21,6 @@ mod error;
 mod files;
 mod lag;
 mod node;
-mod private_key;
 mod rendered;
 mod repository;
 mod search;
@@ -36,7 +35,5 @@ mod yaml;
 pub use bundle::{ServiceAccountKey, generate_secrets};
 pub use encryption::{Encrypting, Encryption};
 pub use error::Error;
-pub use nico_sops::{self as sops, Keys};
 pub use node::{Disk, Node};
-pub use private_key::PrivateKey;
 pub use repository::{Repository, Tool};

@@ -1,8 +1,9 @@
 //! The machines that a repository declares, and what they have in common.
 
 use nico_talos_config::{
-    Configuration, InstallDisk, Installer, Origin, Role, Schematic, Version, compatibility,
+    Configuration, InstallDisk, Installer, Role, Schematic, Version, compatibility,
 };
+use nico_yaml::Origin;
 
 use crate::error::Error;
 use crate::files::Files;

@@ -1,6 +1,7 @@
 //! A folder of finished machine configurations, one for each node.
 
-use nico_talos_config::{Component, Configuration, Origin, Role, Version};
+use nico_talos_config::{Component, Configuration, Role, Version};
+use nico_yaml::Origin;
 
 use crate::error::Error;
 use crate::files::{Content, Files};

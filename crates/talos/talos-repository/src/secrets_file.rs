@@ -1,10 +1,11 @@
 //! The file with the secrets of a cluster: read if it is there, and made once.
 
-use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write as _};
+use std::fs::{self};
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use nico_files::{Prepared, Readers};
 use nico_sops::Rules;
 use nico_talos_config::Secrets;
 use serde_json::json;
@@ -119,13 +120,8 @@ pub(crate) fn create(files: &Files, path: &Path) -> Result<bool, Error> {
 /// Writes a file whole or not at all. False if there is one.
 fn write_new(folder: &Path, path: &Path, text: &str) -> io::Result<bool> {
     fs::create_dir_all(folder)?;
-    let mut partial = tempfile::NamedTempFile::new_in(folder)?;
-    partial.write_all(text.as_bytes())?;
-    partial.as_file().sync_all()?;
-    match partial.persist_noclobber(path) {
-        Err(refusal) if refusal.error.kind() == ErrorKind::AlreadyExists => Ok(false),
-        Err(refusal) => Err(refusal.error),
-        // Machines are about to get these secrets: the name must outlast a loss of power, too.
-        Ok(_) => File::open(folder)?.sync_all().map(|()| true),
+    match Prepared::new(path, text, Readers::Owner)?.create() {
+        Err(refusal) if refusal.kind() == ErrorKind::AlreadyExists => Ok(false),
+        created => created.map(|()| true),
     }
 }

@@ -40,7 +40,7 @@ pub(crate) fn place(folder: &Path, root: &Path, default: &str) -> PathBuf {
 fn of_mise(folder: &Path, root: &Path) -> Option<PathBuf> {
     let mut files = search::upwards(folder, root).flat_map(|above| MISE.map(|name| (above, name)));
     let (top, value) = files.find_map(|(above, name)| {
-        let text = nico_yaml::decode(fs::read(above.join(name)).ok()?)?;
+        let text = nico_yaml::decode(&fs::read(above.join(name)).ok()?).ok()?;
         let settings: Value = toml::from_str(&text).ok()?;
         Some((above, settings["env"]["TALOSCONFIG"].as_str()?.to_owned()))
     })?;

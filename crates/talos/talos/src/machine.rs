@@ -24,7 +24,7 @@ pub struct Reading {
 
 impl Reading {
     /// The configuration of the next boot, where that is another text than the active one.
-    pub fn next_boot(&self) -> Option<&str> {
+    pub(crate) fn next_boot(&self) -> Option<&str> {
         let differs = self.persistent != self.active;
         self.persistent.as_deref().filter(|_| differs)
     }
@@ -103,7 +103,7 @@ pub async fn read(client: &Client, is_admin: bool) -> Result<Reading, String> {
 }
 
 /// The version in the tag of a component's image, whatever its variant and digest.
-pub fn version_of(image: &str) -> Option<Version> {
+pub(crate) fn version_of(image: &str) -> Option<Version> {
     let (_, tag) = image.split('@').next()?.rsplit_once(':')?;
     let tag = tag.trim_end_matches("-fat").trim_end_matches("-slim");
     tag.parse().ok()

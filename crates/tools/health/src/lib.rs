@@ -20,7 +20,7 @@ pub mod facts;
 pub mod flux;
 pub mod issue;
 pub mod needs;
-pub mod ongoing;
+mod ongoing;
 pub mod report;
 pub mod thresholds;
 pub mod world;

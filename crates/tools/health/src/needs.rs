@@ -37,7 +37,7 @@ pub fn is_needed(kind: &Kind, layers: &[Layer], world: &World) -> bool {
 
 /// Kinds of other layers at which the detectors of a layer look. Without one of them it is not
 /// known whether the layer is healthy.
-pub fn looked_at(layer: Layer, world: &World) -> &'static [&'static str] {
+pub(crate) fn looked_at(layer: Layer, world: &World) -> &'static [&'static str] {
     match layer {
         Layer::ApiServer => &["Service", "EndpointSlice", "Pod"],
         Layer::Nodes if has_cordoned_node(world) => &["Pod", "PodDisruptionBudget"],

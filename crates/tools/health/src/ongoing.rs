@@ -29,7 +29,7 @@ pub struct Ongoing {
 }
 
 /// All that is under way, what concerns most at the front.
-pub fn of(world: &World) -> Vec<Ongoing> {
+pub(crate) fn of(world: &World) -> Vec<Ongoing> {
     let clusters = world.server.clusters.iter().filter_map(cluster);
     let nodes = world.nodes.iter().filter_map(|node| {
         let since = Drain::in_annotations(&node.metadata.annotations)?.since;

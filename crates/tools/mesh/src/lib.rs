@@ -10,18 +10,18 @@
 //! - [`observe`], [`plan`], [`execute`]: one pass
 //! - [`netmaker`]: the client; [`records`]: the hosts, nodes and rules that it reads
 
-pub mod controller;
+mod controller;
 pub mod execute;
 mod metrics;
 pub mod names;
 pub mod netmaker;
 pub mod nodes;
-pub mod observe;
+mod observe;
 mod once;
 mod overlaps;
 pub mod ownership;
 pub mod plan;
-pub mod records;
+mod records;
 mod report;
 mod settings;
 mod share;

@@ -71,7 +71,7 @@ impl Cidrs {
 
 /// The Nodes as the watch sees them. Clones share them.
 #[derive(Clone, Debug)]
-pub struct NodeCache(Arc<Shared>);
+pub(crate) struct NodeCache(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
@@ -82,7 +82,7 @@ struct Shared {
 
 impl NodeCache {
     /// Begins to watch; ends at `stop`.
-    pub fn start(client: Client, selector: Option<&str>, stop: CancellationToken) -> Self {
+    pub(crate) fn start(client: Client, selector: Option<&str>, stop: CancellationToken) -> Self {
         let cache = Self(Arc::new(Shared {
             nodes: Mutex::default(),
             changes: watch::Sender::new(0),
@@ -99,17 +99,17 @@ impl NodeCache {
     }
 
     /// The Nodes now.
-    pub fn snapshot(&self) -> KubeNodes {
+    pub(crate) fn snapshot(&self) -> KubeNodes {
         self.lock().clone()
     }
 
     /// Where changes are told of.
-    pub fn changes(&self) -> watch::Receiver<u64> {
+    pub(crate) fn changes(&self) -> watch::Receiver<u64> {
         self.0.changes.subscribe()
     }
 
     /// Whether a whole list was seen.
-    pub fn is_complete(&self) -> bool {
+    pub(crate) fn is_complete(&self) -> bool {
         *self.0.changes.borrow() > 0
     }
 

@@ -18,24 +18,22 @@ use crate::records::{Host, Member, Rule};
 use crate::settings::Settings;
 
 /// How long lists of hosts, nodes and networks count as fresh.
-pub const FRESH: Duration = Duration::from_secs(30);
+pub(crate) const FRESH: Duration = Duration::from_secs(30);
 
 /// How many lists of rules are read at once.
 const CONCURRENCY: usize = 4;
 
 /// How old the lists of hosts, nodes and networks may be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Age {
+pub(crate) enum Age {
     /// Read now.
     New,
-    /// At most [`FRESH`].
-    Fresh,
     /// Any that were read before.
     Any,
 }
 
 /// Reads Netmaker, and remembers what changes seldom.
-pub struct Reader {
+pub(crate) struct Reader {
     netmaker: Netmaker,
     settings: Settings,
     lookups: Option<Lookups>,
@@ -52,7 +50,7 @@ struct Lookups {
 
 impl Reader {
     /// A reader that has read nothing yet.
-    pub fn new(netmaker: Netmaker, settings: Settings) -> Self {
+    pub(crate) fn new(netmaker: Netmaker, settings: Settings) -> Self {
         let known = settings.networks.clone().unwrap_or_default();
         Self {
             netmaker,
@@ -63,7 +61,7 @@ impl Reader {
     }
 
     /// Whether the hosts were read lately.
-    pub fn is_fresh(&self) -> bool {
+    pub(crate) fn is_fresh(&self) -> bool {
         let lookups = self.lookups.as_ref();
         lookups.is_some_and(|lookups| lookups.read.elapsed() < FRESH)
     }
@@ -72,10 +70,13 @@ impl Reader {
     ///
     /// # Errors
     /// When one of the lists cannot be had whole.
-    pub async fn read(&mut self, nodes: KubeNodes, age: Age) -> Result<Observed, ClientError> {
+    pub(crate) async fn read(
+        &mut self,
+        nodes: KubeNodes,
+        age: Age,
+    ) -> Result<Observed, ClientError> {
         let is_needed = match age {
             Age::New => true,
-            Age::Fresh => !self.is_fresh(),
             Age::Any => self.lookups.is_none(),
         };
         if is_needed {
@@ -101,7 +102,7 @@ impl Reader {
     ///
     /// # Errors
     /// When a list cannot be had whole.
-    pub async fn read_rules(&mut self) -> Result<Vec<Rule>, ClientError> {
+    pub(crate) async fn read_rules(&mut self) -> Result<Vec<Rule>, ClientError> {
         let networks = self.netmaker.networks().await?;
         self.learn(networks.into_iter());
         self.rules().await

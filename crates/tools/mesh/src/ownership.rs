@@ -48,7 +48,7 @@ impl Cluster {
 
     /// The index in the description of a rule of this cluster; `None` when the rule is of somebody
     /// else.
-    pub fn index_of(&self, description: &str) -> Option<i64> {
+    pub(crate) fn index_of(&self, description: &str) -> Option<i64> {
         let mark = Mark::parse(description)?;
         (mark.cluster == self.name()).then_some(mark.index)
     }
@@ -101,12 +101,12 @@ fn leading_number(text: &str) -> i64 {
 }
 
 /// What a rule is called: the Node, and which of how many CIDRs it is for, from 1 on.
-pub fn rule_name(node: &NodeName, index: usize, count: usize) -> String {
+pub(crate) fn rule_name(node: &NodeName, index: usize, count: usize) -> String {
     format!("{node} pods ({}/{count})", index + 1)
 }
 
 /// The Node that a rule's name speaks of.
-pub fn node_of(rule_name: &str) -> Option<&str> {
+pub(crate) fn node_of(rule_name: &str) -> Option<&str> {
     let (node, rest) = rule_name.rsplit_once(" pods (")?;
     let (number, count) = rest.strip_suffix(')')?.split_once('/')?;
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());

@@ -30,7 +30,7 @@ pub use matching::Drift;
 pub use surplus::Surplus;
 
 /// The metric of our routes. Agents use 1 to 998 as they are.
-pub const METRIC: i64 = 500;
+pub(crate) const METRIC: i64 = 500;
 
 /// All that a plan depends on.
 #[derive(Clone, Debug, Default)]
@@ -148,7 +148,7 @@ pub struct Overlap {
 impl Overlap {
     /// Whether packets get lost for it: hosts send what is for the range of both where the longer prefix leads, and of
     /// equal ones to either. Two clusters take them from each other; of somebody else, a wider range does no harm.
-    pub fn is_harmful(&self) -> bool {
+    pub(crate) fn is_harmful(&self) -> bool {
         self.cluster.is_some() || self.ours.contains(&self.range)
     }
 }
@@ -243,7 +243,7 @@ pub struct Plan {
 
 impl Plan {
     /// Whether a Node waits for something that no watch tells of.
-    pub fn is_waiting(&self, state: NodeState) -> bool {
+    pub(crate) fn is_waiting(&self, state: NodeState) -> bool {
         self.nodes.values().any(|found| *found == state)
     }
 
@@ -254,7 +254,7 @@ impl Plan {
 
     /// Whether it was planned from hosts that may be different by now, and says something that
     /// hangs on them.
-    pub fn hangs_on_hosts(&self) -> bool {
+    pub(crate) fn hangs_on_hosts(&self) -> bool {
         let hangs = |action: &Action| match action {
             Action::Create(_) => false,
             Action::Update { drift, .. } => drift.contains(&Drift::Nodes),

@@ -43,7 +43,7 @@ impl Default for Settings {
 
 impl Settings {
     /// What the plan needs of them.
-    pub fn policy(&self) -> Policy {
+    pub(crate) fn policy(&self) -> Policy {
         Policy {
             cluster: self.cluster.clone(),
             cidrs: self.cidrs.clone(),

@@ -11,7 +11,7 @@ pub struct ShareError;
 
 impl Share {
     /// Half of it.
-    pub const HALF: Self = Self(50);
+    pub(crate) const HALF: Self = Self(50);
     /// All of it.
     pub const ALL: Self = Self(100);
 

@@ -126,7 +126,7 @@ async fn kubeadm_or_the_real_k3s_keeps_every_write_across_a_stop() -> Result<()>
                 .patch(json!({"remediation": {"unhealthyTimeout": "5s"}}))
                 .await?;
             // A k3s that was built from source has no `ctr` of its own.
-            let ctr = nico_sandbox::tools::find("ctr").context("containerd is not installed")?;
+            let ctr = nico_requirements::find("ctr").context("containerd is not installed")?;
             std::fs::copy(ctr, cluster.host("w-01")?.disk().join("var/ctr"))?;
             cluster.on(
                 "w-01",

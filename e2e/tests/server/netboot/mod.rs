@@ -66,7 +66,7 @@ async fn dnsmasq(laptop: &Laptop, mut command: Command, settings: &str) -> Resul
         &file,
         format!("no-daemon\nport=0\nleasefile-ro\nno-ping\nlog-dhcp\n{settings}"),
     )?;
-    let program = nico_sandbox::tools::find("dnsmasq").context("no dnsmasq")?;
+    let program = nico_requirements::find("dnsmasq").context("no dnsmasq")?;
     command.arg(program).arg("-C").arg(&file);
     let process = Process::start(command, file.with_extension("log"))?;
     process.says("DHCP,").await?;

@@ -9,15 +9,6 @@ use regex::Regex;
 
 use super::evaluation::failure;
 
-/// Units of Go, in nanoseconds.
-const UNITS: [(&[&str], i64); 6] = [
-    (&["ns"], 1),
-    (&["us", "µs", "μs"], 1_000),
-    (&["ms"], 1_000_000),
-    (&["s"], 1_000_000_000),
-    (&["m"], 60_000_000_000),
-    (&["h"], 3_600_000_000_000),
-];
 /// Units for people, in nanoseconds: their names, and how other names of them begin.
 const WORDS: [(&[&str], &str, i64); 8] = [
     (&["ns"], "nano", 1),
@@ -46,28 +37,12 @@ pub(super) fn timestamp_of(seconds: i64) -> Option<Value> {
 
 /// Reads a duration as Go writes it: `1h30m`.
 pub(super) fn duration(text: &str) -> Option<Value> {
-    let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
-    if unsigned == "0" {
-        return duration_of(0);
-    }
-    let mut nanoseconds = 0_i64;
-    let mut rest = unsigned;
-    loop {
-        let is_number = |each: char| each.is_ascii_digit() || each == '.';
-        let (number, behind) = rest.split_at(rest.find(|each| !is_number(each))?);
-        let (unit, behind) = behind.split_at(behind.find(is_number).unwrap_or(behind.len()));
-        let (_, scale) = UNITS.iter().find(|(names, _)| names.contains(&unit))?;
-        let amount = number.parse::<f64>().ok()? * *scale as f64;
-        if amount >= i64::MAX as f64 {
-            return None;
-        }
-        nanoseconds = nanoseconds.checked_add(amount.round() as i64)?;
-        rest = behind;
-        if rest.is_empty() {
-            break;
-        }
-    }
-    duration_of(if text.starts_with('-') {
+    let duration = text
+        .parse::<kube_core::Duration>()
+        .ok()
+        .filter(|_| !text.trim_start_matches(['-', '+']).is_empty())?;
+    let nanoseconds = i64::try_from(std::time::Duration::from(duration).as_nanos()).ok()?;
+    duration_of(if duration.is_negative() {
         -nanoseconds
     } else {
         nanoseconds

@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{ListParams, PostParams, VersionMatch, WatchEvent, WatchParams};
 use kube::{Api, Client};
 use nico_apiserver::Server;
-use nico_apiserver::storage::{ConnectError, Etcd, Expected, Storage};
+use nico_apiserver_storage::{ConnectError, Etcd, Expected, Storage};
 
 async fn server(storage: Etcd) -> (Server, Client) {
     let builder = Server::builder().storage(Arc::new(storage));

@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, Node, Pod};
 use kube::api::{Patch, PatchParams, PostParams, WatchEvent, WatchParams};
 use kube::{Api, Client};
 use nico_apiserver::Server;
-use nico_apiserver::storage::{Memory, Storage};
+use nico_apiserver_storage::{Memory, Storage};
 use serde_json::{Value, json};
 
 use crate::support::{self, eventually};

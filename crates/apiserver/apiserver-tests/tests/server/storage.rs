@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::support::etcd;
 use crate::support::etcd::Cluster;
 use bytes::Bytes;
-use nico_apiserver::storage::{
+use nico_apiserver_storage::{
     Durable, Expected, Memory, OpenError, Revision, Storage, StorageError, Stored,
 };
 use proptest::prelude::*;

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use kube::Api;
 use kube::api::{Patch, PatchParams, PostParams};
-use nico_apiserver::storage::Memory;
-use nico_apiserver::{Cause, Server};
+use nico_apiserver::Server;
+use nico_apiserver_storage::Memory;
+use nico_objects::Cause;
 use serde_json::{Value, json};
 
 use crate::support;

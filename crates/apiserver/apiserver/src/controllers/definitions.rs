@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use nico_objects::definitions::is_established;
 use serde_json::Value;
 
 use crate::clock;
@@ -63,7 +64,7 @@ pub(crate) async fn load(api: &Api) -> Result<(), Status> {
     for stored in &page.entries {
         let definition: Value = serde_json::from_slice(&stored.value).unwrap_or_default();
         if let Some(name) = stored.key.strip_prefix(PREFIX)
-            && objects::is_established(&definition)
+            && is_established(&definition)
         {
             api.registry.serve(name, &definition);
         }
@@ -117,7 +118,7 @@ impl Definitions {
         let mut judged = definition.clone();
         judge(&mut judged);
         // The kind is served before the status says so.
-        if objects::is_established(&judged) {
+        if is_established(&judged) {
             api.registry.serve(name, &judged);
         } else {
             api.registry.withdraw(name);

@@ -4,9 +4,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use nico_objects::finalizers;
+use nico_objects::finalizers::{CLAIM_PROTECTION, VOLUME_PROTECTION};
 use serde_json::Value;
 
-use crate::objects::finalizers::{self, CLAIM_PROTECTION, VOLUME_PROTECTION};
 use crate::objects::{items, text};
 use crate::state::Api;
 use crate::status::Status;

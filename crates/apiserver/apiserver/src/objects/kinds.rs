@@ -3,14 +3,13 @@
 use nico_apiserver_schema::Schema;
 use nico_objects::values::{put, remove};
 use nico_objects::{
-    certificates, claims, core_kinds, definitions, finalizers, kinds, pods, services, storage,
-    workloads,
+    Cause, certificates, claims, core_kinds, definitions, finalizers, kinds, pods, services,
+    storage, workloads,
 };
 use serde_json::{Value, json};
 
 use crate::clock::now;
 use crate::registry::Kind;
-use crate::status::Cause;
 
 use super::convert::{complete, to_storage};
 

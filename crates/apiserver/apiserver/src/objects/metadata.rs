@@ -1,10 +1,9 @@
 //! Validation of `metadata`, the same for all kinds.
 
-use nico_objects::field_managers;
+use nico_objects::{Cause, field_managers};
 use serde_json::Value;
 
 use crate::registry::Kind;
-use crate::status::Cause;
 
 use super::labels::{annotations, labels, problems};
 use super::values::{items, text};

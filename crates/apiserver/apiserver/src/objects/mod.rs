@@ -12,6 +12,7 @@ mod requesters;
 mod scale_rules;
 pub(crate) mod warnings;
 
+use nico_objects::finalizers;
 use nico_objects::{
     addresses, autoscaling, conditions, labels, limits, names, networking, quantity, selectors,
     values, webhook_clients, workloads,
@@ -32,8 +33,6 @@ pub(crate) use limits::{SYSTEM_PRIORITIES, give_amounts, is_system_priority};
 pub(crate) use metadata::{
     drop_repeated_owners, validate_embedded_metadata, validate_metadata, validate_metadata_update,
 };
-pub(crate) use nico_objects::definitions::is_established;
-pub(crate) use nico_objects::finalizers;
 pub(crate) use requesters::note_requester;
 pub(crate) use scale_rules::validate as validate_scale;
 pub(crate) use selectors::{as_text as selector_text, selects};

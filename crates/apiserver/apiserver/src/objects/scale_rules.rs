@@ -1,9 +1,9 @@
 //! Validation of the fields behind the scale of a custom resource.
 
+use nico_objects::Cause;
 use serde_json::{Value, json};
 
 use crate::registry::custom::ScalePaths;
-use crate::status::Cause;
 
 /// What is wrong where the scale of an object is. `status_only` is whether nothing else was
 /// written.

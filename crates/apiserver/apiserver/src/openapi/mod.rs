@@ -55,17 +55,13 @@ fn hash(kinds: &[std::sync::Arc<Kind>]) -> String {
             hasher.update(custom.open_api.to_string().as_bytes());
         }
     }
-    hexadecimal(&hasher.finalize())
-}
-
-fn hexadecimal(digest: &[u8]) -> String {
-    digest.iter().map(|byte| format!("{byte:02X}")).collect()
+    hex::encode_upper(hasher.finalize())
 }
 
 /// A document with its tag, or only that it is the one that the client has.
 fn tagged(request: &Request, content_type: &'static str, document: impl Into<Bytes>) -> Answer {
     let document = document.into();
-    let tag = format!("\"{}\"", hexadecimal(&Sha256::digest(&document)));
+    let tag = format!("\"{}\"", hex::encode_upper(Sha256::digest(&document)));
     if request.header(&http::header::IF_NONE_MATCH) == Some(&tag) {
         return Answer::unchanged(&tag);
     }

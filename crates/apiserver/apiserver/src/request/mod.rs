@@ -2,7 +2,6 @@
 
 pub(crate) mod body;
 pub(crate) mod field_selector;
-pub(crate) mod label_selector;
 pub(crate) mod media;
 pub(crate) mod options;
 pub(crate) mod path;

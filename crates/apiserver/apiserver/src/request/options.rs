@@ -1,8 +1,8 @@
 //! The query parameters of requests, validated.
 
-use nico_objects::field_managers;
+use nico_objects::{Cause, field_managers};
 
-use crate::status::{Cause, Status};
+use crate::status::Status;
 
 pub(crate) use super::query::Query;
 

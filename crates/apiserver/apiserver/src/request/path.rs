@@ -150,20 +150,11 @@ fn resource(group: &str, version: &str, parts: &[&str]) -> Target {
 
 /// Undoes percent encoding; none if the result is not UTF-8 or not complete.
 pub(crate) fn decode(part: &str) -> Option<String> {
-    let bytes = part.as_bytes();
-    let mut decoded = Vec::with_capacity(bytes.len());
-    let mut index = 0;
-    while index < bytes.len() {
-        if bytes[index] == b'%' {
-            let digits = part.get(index + 1..index + 3)?;
-            decoded.push(u8::from_str_radix(digits, 16).ok()?);
-            index += 3;
-        } else {
-            decoded.push(bytes[index]);
-            index += 1;
-        }
-    }
-    String::from_utf8(decoded).ok()
+    let decoded = percent_encoding::percent_decode_str(part)
+        .decode_utf8()
+        .ok()?;
+    // Each escape makes the text two bytes shorter. The library keeps an incomplete one.
+    (part.len() - decoded.len() == 2 * part.matches('%').count()).then(|| decoded.into_owned())
 }
 
 #[cfg(test)]

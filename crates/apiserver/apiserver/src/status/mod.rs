@@ -2,11 +2,10 @@
 //! wording of the Kubernetes API conventions.
 
 use http::StatusCode;
+use nico_objects::Cause;
 use serde_json::{Map, Value, json};
 
 use nico_apiserver_storage::StorageError;
-
-pub use nico_objects::Cause;
 
 /// An error answer (or, for deletions, a success) as clients of the Kubernetes API expect it.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -82,7 +81,7 @@ impl Status {
     }
 
     /// 404 for an object.
-    pub fn not_found(resource: ResourceName<'_>, name: &str) -> Self {
+    pub(crate) fn not_found(resource: ResourceName<'_>, name: &str) -> Self {
         let message = format!("{resource} {name:?} not found");
         Self::new(StatusCode::NOT_FOUND, "NotFound", message).about(resource, name)
     }
@@ -94,20 +93,20 @@ impl Status {
     }
 
     /// 405, a verb that this resource does not have.
-    pub fn verb_not_supported(resource: ResourceName<'_>, verb: &str) -> Self {
+    pub(crate) fn verb_not_supported(resource: ResourceName<'_>, verb: &str) -> Self {
         let message = format!("{verb} is not supported on resources of kind \"{resource}\"");
         let status = Self::new(StatusCode::METHOD_NOT_ALLOWED, "MethodNotAllowed", message);
         status.about(resource, "")
     }
 
     /// 405.
-    pub fn method_not_allowed() -> Self {
+    pub(crate) fn method_not_allowed() -> Self {
         let message = "the server does not allow this method on the requested resource";
         Self::new(StatusCode::METHOD_NOT_ALLOWED, "MethodNotAllowed", message)
     }
 
     /// 409, the name is taken. `deleting` says that the object there is on its way out.
-    pub fn already_exists(resource: ResourceName<'_>, name: &str, deleting: bool) -> Self {
+    pub(crate) fn already_exists(resource: ResourceName<'_>, name: &str, deleting: bool) -> Self {
         let prefix = if deleting {
             "object is being deleted: "
         } else {
@@ -134,7 +133,7 @@ impl Status {
     }
 
     /// 409, other appliers own fields.
-    pub fn apply_conflict(message: String, causes: Vec<Cause>) -> Self {
+    pub(crate) fn apply_conflict(message: String, causes: Vec<Cause>) -> Self {
         let mut status = Self::new(StatusCode::CONFLICT, "Conflict", message);
         status.details.causes = causes;
         status
@@ -162,7 +161,7 @@ impl Status {
     }
 
     /// 422, the options of a request are not valid. `kind` is `ListOptions` or the like.
-    pub fn invalid_options(kind: &str, causes: Vec<Cause>) -> Self {
+    pub(crate) fn invalid_options(kind: &str, causes: Vec<Cause>) -> Self {
         Self::invalid(
             ResourceName {
                 group: "meta.k8s.io",
@@ -174,7 +173,7 @@ impl Status {
     }
 
     /// 422, the patch leads to something that is not an object of its kind.
-    pub fn invalid_patch(patched: &Value, why: impl std::fmt::Display) -> Self {
+    pub(crate) fn invalid_patch(patched: &Value, why: impl std::fmt::Display) -> Self {
         let causes = vec![Cause::invalid(
             "patch",
             &Value::String(patched.to_string()),
@@ -191,13 +190,13 @@ impl Status {
     }
 
     /// 422, a JSON patch that cannot be applied.
-    pub fn rejected_patch() -> Self {
+    pub(crate) fn rejected_patch() -> Self {
         let message = "the server rejected our request due to an error in our request";
         Self::new(StatusCode::UNPROCESSABLE_ENTITY, "Invalid", message)
     }
 
     /// 400.
-    pub fn bad_request(message: impl Into<String>) -> Self {
+    pub(crate) fn bad_request(message: impl Into<String>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, "BadRequest", message)
     }
 
@@ -218,12 +217,12 @@ impl Status {
     }
 
     /// 406.
-    pub fn not_acceptable(message: impl Into<String>) -> Self {
+    pub(crate) fn not_acceptable(message: impl Into<String>) -> Self {
         Self::new(StatusCode::NOT_ACCEPTABLE, "NotAcceptable", message)
     }
 
     /// 415.
-    pub fn unsupported_media_type(message: impl Into<String>) -> Self {
+    pub(crate) fn unsupported_media_type(message: impl Into<String>) -> Self {
         Self::new(
             StatusCode::UNSUPPORTED_MEDIA_TYPE,
             "UnsupportedMediaType",
@@ -246,7 +245,7 @@ impl Status {
     }
 
     /// 429, as an eviction that a disruption budget does not allow.
-    pub fn disruption_budget(message: String) -> Self {
+    pub(crate) fn disruption_budget(message: String) -> Self {
         let text = "Cannot evict pod as it would violate the pod's disruption budget.";
         let mut status = Self::new(StatusCode::TOO_MANY_REQUESTS, "TooManyRequests", text);
         status
@@ -257,7 +256,7 @@ impl Status {
     }
 
     /// 429, the server has too much to do.
-    pub fn too_many_requests(retry_after_seconds: u32) -> Self {
+    pub(crate) fn too_many_requests(retry_after_seconds: u32) -> Self {
         let message = "Too many requests, please try again later.";
         let mut status = Self::new(StatusCode::TOO_MANY_REQUESTS, "TooManyRequests", message);
         status.details.retry_after_seconds = Some(retry_after_seconds);
@@ -265,7 +264,7 @@ impl Status {
     }
 
     /// 503.
-    pub fn service_unavailable() -> Self {
+    pub(crate) fn service_unavailable() -> Self {
         let message = "the server is currently unable to handle the request";
         Self::new(
             StatusCode::SERVICE_UNAVAILABLE,
@@ -282,7 +281,7 @@ impl Status {
     }
 
     /// 429, as an eviction for which it cannot be said yet whether a budget allows it.
-    pub fn disruption_budget_unsettled(message: String) -> Self {
+    pub(crate) fn disruption_budget_unsettled(message: String) -> Self {
         let mut status = Self::disruption_budget(message);
         status.details.retry_after_seconds = Some(10);
         status
@@ -294,7 +293,7 @@ impl Status {
     }
 
     /// 504, the server has not seen the wanted resourceVersion yet.
-    pub fn too_large_resource_version(wanted: u64, current: u64) -> Self {
+    pub(crate) fn too_large_resource_version(wanted: u64, current: u64) -> Self {
         let message = format!("Timeout: Too large resource version: {wanted}, current: {current}");
         let mut status = Self::new(StatusCode::GATEWAY_TIMEOUT, "Timeout", message);
         status.details.causes.push(Cause::new(

@@ -2,7 +2,7 @@
 //! be kept in a directory, with the key that signs tokens.
 
 use std::fs::DirBuilder;
-use std::io::{self, Write};
+use std::io;
 use std::net::IpAddr;
 use std::ops::Range;
 use std::os::unix::fs::DirBuilderExt;
@@ -14,11 +14,11 @@ use jiff::{
     tz::TimeZone,
 };
 use nico_apiserver_storage::Cipher;
+use nico_files::{Prepared, Readers};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, date_time_ymd,
 };
-use tempfile::NamedTempFile;
 
 use crate::access::MASTERS;
 
@@ -133,17 +133,11 @@ impl Certificates {
             .map_err(failed)?;
         if !file.exists() {
             let made = Kept::make()?;
-            // Only its owner can read it, and nobody sees it half written.
-            let mut temporary = NamedTempFile::new_in(directory).map_err(failed)?;
-            let written = temporary
-                .write_all(&encode(&file, made.to_pem(), cipher))
-                .and_then(|()| temporary.as_file().sync_all());
-            written.map_err(failed)?;
-            match temporary.persist_noclobber(&file) {
-                Ok(_) => {}
+            let content = encode(&file, made.to_pem(), cipher);
+            match Prepared::new(&file, content, Readers::Owner).and_then(Prepared::create) {
                 // Another server was faster, so its certificates count.
-                Err(error) if error.error.kind() == io::ErrorKind::AlreadyExists => {}
-                Err(error) => return Err(failed(error.error)),
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+                written => written.map_err(failed)?,
             }
         }
         let text = read(&file, cipher).map_err(failed)?;
@@ -199,17 +193,12 @@ impl Certificates {
             };
             return Ok(());
         }
-        let write = || {
-            let mut temporary = NamedTempFile::new_in(file.parent().unwrap_or(file))?;
-            let text = format!("{heading}{}{}", self.server.certificate, self.server.key);
-            temporary.write_all(&encode(file, text, cipher))?;
-            temporary.as_file().sync_all()?;
-            temporary.persist(file)?;
-            Ok(())
-        };
-        write().map_err(|source| CertificateError::Keep {
-            file: file.to_owned(),
-            source,
+        let text = format!("{heading}{}{}", self.server.certificate, self.server.key);
+        nico_files::write_private(file, &encode(file, text, cipher)).map_err(|source| {
+            CertificateError::Keep {
+                file: file.to_owned(),
+                source,
+            }
         })
     }
 
@@ -442,7 +431,7 @@ mod tests {
             let mut certificates = Certificates::of(kept, &[]).unwrap();
             assert!(is_valid_now(&certificates.authority));
 
-            let file = NamedTempFile::new().unwrap();
+            let file = tempfile::NamedTempFile::new().unwrap();
             let wrong = certificates.client_during("server", &[], &days).unwrap();
             for server in [wrong, certificates.server.clone()] {
                 certificates.server = server;

@@ -1,6 +1,7 @@
 //! Creation of objects (POST).
 
 use http::StatusCode;
+use nico_objects::Cause;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -11,7 +12,7 @@ use crate::registry::Kind;
 use crate::request::options::WriteOptions;
 use crate::response::Answer;
 use crate::state::Scope;
-use crate::status::{Cause, ResourceName, Status};
+use crate::status::{ResourceName, Status};
 use nico_apiserver_storage::Revision;
 
 use super::{decode, escalation, write};

@@ -1,5 +1,6 @@
 //! Decoding of request documents into objects of a kind.
 
+use nico_objects::Cause;
 use serde_json::{Value, json};
 
 use crate::objects;
@@ -10,7 +11,7 @@ use crate::request::body::{self, Document};
 use crate::request::media;
 use crate::request::options::FieldValidation;
 use crate::state::Scope;
-use crate::status::{Cause, ResourceName, Status};
+use crate::status::{ResourceName, Status};
 use crate::types;
 
 use super::create;

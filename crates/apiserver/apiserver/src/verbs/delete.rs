@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use http::StatusCode;
+use nico_objects::finalizers::{FOREGROUND, ORPHAN};
 use serde_json::Value;
 
 use crate::clock;
 use crate::codec;
 use crate::objects;
-use crate::objects::finalizers::{FOREGROUND, ORPHAN};
 use crate::registry::Kind;
 use crate::request::options::ListOptions;
 use crate::response::Answer;

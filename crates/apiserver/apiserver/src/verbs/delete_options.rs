@@ -1,11 +1,12 @@
 //! Delete options: in the query, or in a body of the kind `DeleteOptions`.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1 as meta;
+use nico_objects::Cause;
 use serde_json::{Value, json};
 
 use crate::request::options::dry_run_problems;
 use crate::request::{Request, body, media};
-use crate::status::{Cause, Status};
+use crate::status::Status;
 use crate::types::Type;
 
 /// What becomes of dependents.

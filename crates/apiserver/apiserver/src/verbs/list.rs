@@ -2,13 +2,13 @@
 
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use nico_objects::label_selector::LabelSelector;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::codec;
 use crate::registry::Kind;
 use crate::request::field_selector::FieldSelector;
-use crate::request::label_selector::LabelSelector;
 use crate::request::options::{ListOptions, VersionMatch};
 use crate::response::Answer;
 use crate::state::Scope;
@@ -37,7 +37,7 @@ impl Selection {
     /// 400.
     pub(super) fn read(options: &ListOptions, kind: &Kind) -> Result<Self, Status> {
         Ok(Self {
-            labels: LabelSelector::parse(&options.labels)?,
+            labels: LabelSelector::parse(&options.labels).map_err(Status::bad_request)?,
             fields: FieldSelector::parse(&options.fields, kind)?,
         })
     }
@@ -49,7 +49,9 @@ impl Selection {
 
     /// Whether an object is wanted.
     pub(super) fn matches(&self, object: &Value) -> bool {
-        self.labels.matches(&object["metadata"]["labels"]) && self.fields.matches(object)
+        self.labels
+            .matches(|it| object["metadata"]["labels"][it].as_str())
+            && self.fields.matches(object)
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use http::StatusCode;
 use k8s_openapi::api::rbac::v1::PolicyRule;
+use nico_objects::Cause;
 use serde_json::{Value, json};
 
 use crate::access::{self, Attributes, Decision, ISSUER, Resource};
@@ -12,7 +13,7 @@ use crate::objects::{items, text};
 use crate::request::options::WriteOptions;
 use crate::response::Answer;
 use crate::state::Scope;
-use crate::status::{Cause, ResourceName, Status};
+use crate::status::{ResourceName, Status};
 
 use super::{create, decode};
 

@@ -1,6 +1,7 @@
 //! The scale subresource of workloads and custom resources.
 
 use http::{Method, StatusCode};
+use nico_objects::Cause;
 use serde_json::{Value, json};
 
 use crate::codec;
@@ -12,7 +13,7 @@ use crate::request::media::PatchKind;
 use crate::request::options::WriteOptions;
 use crate::response::Answer;
 use crate::state::Scope;
-use crate::status::{Cause, ResourceName, Status};
+use crate::status::{ResourceName, Status};
 
 use super::write::{self, Attempts, Update, WriteError};
 use super::{create, decode, get, patch, update};

@@ -1,10 +1,11 @@
 //! Metadata that only the server sets, such as uid, generation and creation time.
 
+use nico_objects::Cause;
 use serde_json::Value;
 
 use crate::clock;
 use crate::registry::Kind;
-use crate::status::{Cause, Status};
+use crate::status::Status;
 use nico_apiserver_storage::Stored;
 
 use super::unchanged::same_fields;

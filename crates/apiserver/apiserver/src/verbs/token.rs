@@ -2,6 +2,7 @@
 
 use http::StatusCode;
 use jiff::{SignedDuration, Timestamp};
+use nico_objects::Cause;
 use serde_json::{Value, json};
 
 use crate::access::{Account, Bound, ISSUER};
@@ -11,7 +12,7 @@ use crate::objects::{items, text};
 use crate::request::options::WriteOptions;
 use crate::response::Answer;
 use crate::state::Scope;
-use crate::status::{Cause, ResourceName, Status};
+use crate::status::{ResourceName, Status};
 use crate::types;
 
 use super::{decode, get};

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use nico_objects::Cause;
 use serde_json::Value;
 
 use crate::codec;
@@ -10,7 +11,7 @@ use crate::managed_fields::{self, Writer};
 use crate::objects;
 use crate::registry::Kind;
 use crate::state::Api;
-use crate::status::{Cause, Status};
+use crate::status::Status;
 use nico_apiserver_storage::{Expected, StorageError, Stored};
 
 use super::system_fields::{

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
+use nico_objects::selectors::expression_holds;
 use serde_json::{Value, json};
 
 use crate::objects;
@@ -113,36 +114,20 @@ pub(super) fn matches_selectors(spec: &Value, node: &Value) -> bool {
     let Some(terms) = required["nodeSelectorTerms"].as_array() else {
         return true;
     };
-    let field = |name: &str| (name == "metadata.name").then(|| &node["metadata"]["name"]);
+    let field = |name: &str| {
+        node["metadata"]["name"]
+            .as_str()
+            .filter(|_| name == "metadata.name")
+    };
     terms.iter().any(|term| {
         let of = |list: &str| term[list].as_array().map_or_default(Vec::as_slice);
         let (expressions, fields) = (of("matchExpressions"), of("matchFields"));
         let any = !expressions.is_empty() || !fields.is_empty();
-        any && expressions.iter().all(|e| holds(e, |key| labels.get(key)))
-            && fields.iter().all(|e| holds(e, field))
+        any && expressions
+            .iter()
+            .all(|e| expression_holds(e, |key| labels[key].as_str()))
+            && fields.iter().all(|e| expression_holds(e, field))
     })
-}
-
-fn holds<'a>(expression: &Value, value: impl Fn(&str) -> Option<&'a Value>) -> bool {
-    let found = value(expression["key"].as_str().unwrap_or_default()).and_then(Value::as_str);
-    let values: Vec<&str> = expression["values"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter_map(Value::as_str)
-        .collect();
-    let among = found.is_some_and(|found| values.contains(&found));
-    let numbers =
-        || -> Option<(i64, i64)> { Some((found?.parse().ok()?, values.first()?.parse().ok()?)) };
-    match expression["operator"].as_str() {
-        Some("In") => among,
-        Some("NotIn") => !among,
-        Some("Exists") => found.is_some(),
-        Some("DoesNotExist") => found.is_none(),
-        Some("Gt") => numbers().is_some_and(|(found, limit)| found > limit),
-        Some("Lt") => numbers().is_some_and(|(found, limit)| found < limit),
-        _ => false,
-    }
 }
 
 /// Gives out addresses of Pods: of the `podCIDR` of their Node, or of a common range. An address is

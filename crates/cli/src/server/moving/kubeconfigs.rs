@@ -9,7 +9,7 @@ use anyhow::{Context, ensure};
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
 use nico_enrolment::kubeconfig::redirect;
-use nico_runtime::files::write_private;
+use nico_files::write_private;
 use nico_runtime::kubeconfig::CheckedKubeconfig;
 use nico_runtime::server_status::MOVED_FILE;
 use nico_server::access::AccessClient;

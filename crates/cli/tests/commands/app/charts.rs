@@ -1,6 +1,6 @@
 //! Charts from registries, and their values against the real `helm`.
 
-use nico_sandbox::registry::{Fault, Registry, TestChart};
+use nico_simulated_registry::{Fault, Registry, TestChart};
 
 use super::{ANCHORS, EMPTY, Home, OCI, PATCHES, has, lacks, web};
 

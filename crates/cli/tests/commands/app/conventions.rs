@@ -1,7 +1,7 @@
 //! The form and the places of the files, as the other apps have them.
 
-use nico_sandbox::registry::TestChart;
-use nico_sandbox::tools::shared_or_skip;
+use nico_requirements::shared_or_skip;
+use nico_simulated_registry::TestChart;
 
 use super::{ANCHORS, EMPTY, HTTP, Home, OCI, PATCHES, PLAIN, files, has, lacks};
 

@@ -3,15 +3,14 @@
 use std::path::Path;
 use std::process::Command;
 
-use nico_sandbox::registry::TestChart;
-use nico_sandbox::tools;
+use nico_simulated_registry::TestChart;
 
 use super::{Site, VALUES, answer, chart, findings};
 
 pub(super) fn has_helm() -> bool {
     let is_there = Command::new("helm").arg("version").output().is_ok();
     if !is_there {
-        tools::skip("there is no helm on the PATH");
+        nico_requirements::skip("there is no helm on the PATH");
     }
     is_there
 }

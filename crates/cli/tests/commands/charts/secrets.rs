@@ -4,8 +4,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 use std::{env, fs};
 
-use nico_sandbox::registry::{Options, Registry};
-use nico_sandbox::tools;
+use nico_simulated_registry::{Options, Registry};
 use nico_sops::{Identity, KeyKind, Rules};
 use serde_json::{Value, json};
 
@@ -171,7 +170,7 @@ async fn the_certificates_of_a_source_open_a_real_registry_with_mutual_tls() {
         .kill_on_drop(true)
         .spawn();
     let Ok(_registry) = started else {
-        return tools::skip("there is no docker-registry on the PATH");
+        return nico_requirements::skip("there is no docker-registry on the PATH");
     };
     let listening = async || {
         let log = fs::read_to_string(&log).unwrap();

@@ -2,8 +2,8 @@
 
 use std::process::Stdio;
 
-use nico_chart_registry::{Chart, Constraint, Version};
-use nico_sandbox::tools;
+use nico_chart_registry::Chart;
+use nico_versions::{Constraint, Version};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
@@ -21,7 +21,7 @@ impl Helm {
     async fn find() -> Option<Self> {
         let helm = Self(TempDir::new().expect("a folder is made"));
         if helm.command("version").output().await.is_err() {
-            tools::skip("there is no helm on the PATH");
+            nico_requirements::skip("there is no helm on the PATH");
             return None;
         }
         Some(helm)
@@ -230,7 +230,7 @@ async fn the_client_reads_what_helm_pushed_to_a_real_registry_with_tls_and_a_pas
         .kill_on_drop(true)
         .spawn();
     let Ok(_server) = started else {
-        return tools::skip("there is no docker-registry on the PATH");
+        return nico_requirements::skip("there is no docker-registry on the PATH");
     };
     let host = nico_testbed::eventually(
         Duration::from_secs(60),

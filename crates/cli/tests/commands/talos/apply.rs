@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use nico_sandbox::talos::Point;
+use nico_simulated_cluster::talos::Point;
 
 use super::lab::Lab;
 

@@ -11,9 +11,9 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 use kube::api::{DynamicObject, GroupVersionKind, Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
 use nico_api::KubernetesCluster;
-use nico_sandbox::flux::{self, Flux};
-use nico_sandbox::talos::{Options, Point};
-use nico_sandbox::tools;
+use nico_simulated_cluster::flux;
+use nico_simulated_cluster::flux::Flux;
+use nico_simulated_cluster::talos::{Options, Point};
 use nico_testbed::{ControlPlane, eventually};
 use serde_json::{Value, json};
 
@@ -39,7 +39,7 @@ async fn declared(control_planes: usize, workers: usize) -> Lab {
 async fn flux_for(kubeconfig: &str, options: flux::Options) -> Option<Flux> {
     let missing = flux::missing_programs();
     if !missing.is_empty() {
-        tools::skip(&format!("not on the PATH: {}", missing.join(", ")));
+        nico_requirements::skip(&format!("not on the PATH: {}", missing.join(", ")));
         return None;
     }
     Some(Flux::start(kubeconfig, options).await.unwrap())
@@ -192,7 +192,7 @@ async fn a_kill_within_the_calls_to_talos_makes_no_second_cluster() {
             String::from_utf8_lossy(&output.stdout).contains("cp-3"),
             "{output:?}"
         ),
-        Err(_) => tools::skip("there is no talosctl on the PATH"),
+        Err(_) => nico_requirements::skip("there is no talosctl on the PATH"),
     }
 }
 

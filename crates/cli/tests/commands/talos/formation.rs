@@ -1,6 +1,6 @@
 //! `apply` for nodes in maintenance mode, and the bootstrap of etcd.
 
-use nico_sandbox::talos::{Defect, Fault, FaultRule, Options, Point};
+use nico_simulated_cluster::talos::{Defect, Fault, FaultRule, Options, Point};
 
 use super::lab::Lab;
 

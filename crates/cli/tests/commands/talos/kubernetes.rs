@@ -3,7 +3,7 @@
 use k8s_openapi::api::apps::v1::DaemonSet;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::Api;
-use nico_sandbox::talos::{Defect, Options, Point};
+use nico_simulated_cluster::talos::{Defect, Options, Point};
 use nico_testbed::eventually;
 
 use super::lab::{DEADLINE, Lab};

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use nico_sandbox::talos::{Defect, Options, PLAIN_SCHEMATIC, STORAGE_SCHEMATIC};
+use nico_simulated_cluster::talos::{Defect, Options, PLAIN_SCHEMATIC, STORAGE_SCHEMATIC};
 use serde_json::Value;
 
 use super::lab::Lab;

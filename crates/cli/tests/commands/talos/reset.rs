@@ -1,6 +1,6 @@
 //! `reset`: of nodes, of their data alone, and of a whole cluster.
 
-use nico_sandbox::talos::{Defect, Fault, FaultRule};
+use nico_simulated_cluster::talos::{Defect, Fault, FaultRule};
 
 use super::lab::Lab;
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::Duration;
 
-use nico_sandbox::talos::{Options, Point};
+use nico_simulated_cluster::talos::{Options, Point};
 
 use super::lab::Lab;
 

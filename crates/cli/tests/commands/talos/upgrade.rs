@@ -3,7 +3,7 @@
 use std::fs;
 
 use kube::api::Patch;
-use nico_sandbox::talos::{Defect, Fault, FaultRule, Point};
+use nico_simulated_cluster::talos::{Defect, Fault, FaultRule, Point};
 use nico_testbed::eventually;
 use serde_json::json;
 

@@ -18,14 +18,13 @@ use std::path::{Path, PathBuf};
 use crate::command::{self, CommandError};
 use crate::control_group::{self, V1Hierarchy};
 use crate::state::{StateError, file_error};
-use crate::tools;
 use image::Image;
 
 /// The image for Pod sandboxes.
-pub const PAUSE_IMAGE: &str = "localhost/sandbox/pause:3.10";
+pub(crate) const PAUSE_IMAGE: &str = "localhost/sandbox/pause:3.10";
 
 /// An image for workloads, with all commands of BusyBox.
-pub const BUSYBOX_IMAGE: &str = "localhost/sandbox/busybox:1";
+pub(crate) const BUSYBOX_IMAGE: &str = "localhost/sandbox/busybox:1";
 
 /// The controllers without which runc cannot start a Pod.
 const V1_CONTROLLERS: [&str; 6] = ["cpu", "cpuacct", "cpuset", "devices", "memory", "pids"];
@@ -75,7 +74,7 @@ pub enum ContainersError {
 
 /// What this machine offers to hosts that run containers.
 #[derive(Clone, Debug)]
-pub struct Containers {
+pub(crate) struct Containers {
     /// Empty with cgroup v2.
     v1: Vec<V1Hierarchy>,
     busybox: PathBuf,
@@ -84,7 +83,7 @@ pub struct Containers {
 
 /// The files with which a host prepares itself for containers when it boots.
 #[derive(Clone, Debug)]
-pub struct Preparation {
+pub(crate) struct Preparation {
     pub(crate) directory: PathBuf,
     pub(crate) v1: Vec<V1Hierarchy>,
 }
@@ -94,7 +93,7 @@ impl Containers {
     ///
     /// # Errors
     /// The first requirement that is not met.
-    pub fn detect() -> Result<Self, ContainersError> {
+    pub(crate) fn detect() -> Result<Self, ContainersError> {
         let busybox = require("busybox", "the Debian package busybox-static")?;
         let v1 = usable_v1_hierarchies()?;
         probe_kernel("overlayfs on tmpfs", &["sh", "-c", OVERLAY_PROBE])?;
@@ -107,7 +106,7 @@ impl Containers {
 
     /// Makes a file or directory of this machine visible on every host, read-only, at `target`, which
     /// is below `/opt`.
-    pub fn mount(&mut self, source: &Path, target: &str) {
+    pub(crate) fn mount(&mut self, source: &Path, target: &str) {
         self.mounts.push((source.to_owned(), target.to_owned()));
     }
 
@@ -143,7 +142,7 @@ impl Containers {
 
 impl Preparation {
     /// The directory that hosts see as `/opt/images`.
-    pub fn images(&self) -> PathBuf {
+    pub(crate) fn images(&self) -> PathBuf {
         self.directory.join("images")
     }
 }
@@ -153,7 +152,7 @@ pub(crate) fn require(
     binary: &'static str,
     origin: &'static str,
 ) -> Result<PathBuf, ContainersError> {
-    tools::find(binary).ok_or(ContainersError::Missing { binary, origin })
+    nico_requirements::find(binary).ok_or(ContainersError::Missing { binary, origin })
 }
 
 /// Runs a command in mount and network namespaces of its own, to learn whether the kernel has a feature.

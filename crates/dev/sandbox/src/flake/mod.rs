@@ -87,7 +87,7 @@ impl Repository {
     ///
     /// # Errors
     /// When a file cannot be written or `git` fails.
-    pub fn replace_flake(
+    pub(crate) fn replace_flake(
         &self,
         files: &[(&str, &str)],
         message: &str,

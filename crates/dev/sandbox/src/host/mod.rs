@@ -67,7 +67,7 @@ pub enum HostError {
 
 /// What a host is made of.
 #[derive(Clone, Debug)]
-pub struct HostOptions {
+pub(crate) struct HostOptions {
     /// Host name.
     pub name: String,
     /// Last number of its address, 3 to 254.

@@ -16,7 +16,6 @@ use crate::containers::image::Image;
 use crate::containers::{Containers, ContainersError, probe_kernel, require};
 use crate::sandbox::{Sandbox, SandboxError};
 use crate::state::file_error;
-use crate::tools;
 
 pub use release::Release;
 pub use settings::Settings;
@@ -128,7 +127,7 @@ impl Kubeadm {
         }
         // The first etcd in the PATH may be 3.4, which has no etcdutl.
         let has_both = |it: &PathBuf| it.join("etcd").is_file() && it.join("etcdutl").is_file();
-        let etcd = match tools::directories().into_iter().find(has_both) {
+        let etcd = match nico_requirements::directories().into_iter().find(has_both) {
             Some(directory) => {
                 containers.mount(&directory.join("etcdutl"), "/opt/kubernetes/bin/etcdutl");
                 directory.join("etcd")
@@ -215,7 +214,7 @@ impl Kubeadm {
 }
 
 fn find_cni_plugins() -> Result<PathBuf, KubeadmError> {
-    tools::directories()
+    nico_requirements::directories()
         .into_iter()
         .chain(["/usr/lib/cni".into(), "/opt/cni/bin".into()])
         .find(|directory| CNI_PLUGINS.iter().all(|it| directory.join(it).is_file()))

@@ -3,7 +3,6 @@
 use std::path::{Path, PathBuf};
 
 use super::{KubeadmError, version_of};
-use crate::tools;
 
 /// The binaries of a release.
 pub(super) const BINARIES: [&str; 7] = [
@@ -31,7 +30,7 @@ impl Release {
     pub(super) fn all_in_path() -> Result<Vec<Self>, KubeadmError> {
         let is_complete = |directory: &Path| BINARIES.iter().all(|it| directory.join(it).is_file());
         let mut releases: Vec<Self> = Vec::new();
-        for directory in tools::directories() {
+        for directory in nico_requirements::directories() {
             if !is_complete(&directory) {
                 continue;
             }

@@ -18,7 +18,7 @@ const RUN: &str = "#!/bin/sh\ninit=\"/nix/store/installer/init\"\nkernelParams=\
 const KERNEL: &[u8] = b"a kernel";
 
 /// The length of the initrd that the firmware expects before NICO's archive.
-pub const INITRD_BYTES: u64 = 100_001;
+pub(crate) const INITRD_BYTES: u64 = 100_001;
 
 /// Writes `installer.tar.gz`, whose initrd has `initrd_bytes` bytes, and the directory `ipxe`.
 ///

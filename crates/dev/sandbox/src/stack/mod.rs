@@ -227,7 +227,7 @@ impl Stack {
     ///
     /// # Errors
     /// When it does not become ready.
-    pub fn revive_operator(&mut self) -> Result<Option<String>, StackError> {
+    pub(crate) fn revive_operator(&mut self) -> Result<Option<String>, StackError> {
         let Some(operator) = &mut self.operator else {
             return Ok(None);
         };
@@ -271,7 +271,7 @@ impl Stack {
     }
 
     /// Where the operator serves its metrics.
-    pub fn metrics_url(&self) -> String {
+    pub(crate) fn metrics_url(&self) -> String {
         let address = self.sandbox.network().management();
         format!("http://{address}:{METRICS_PORT}/metrics")
     }

@@ -12,7 +12,7 @@ use crate::command::MARK;
 use crate::host::Host;
 use crate::sandbox::{Sandbox, SandboxError};
 use crate::state::{self, StateError, file_error};
-use crate::{netboot, stack, tools};
+use crate::{netboot, stack};
 
 /// Covers files in `/etc` with those in the directory `$0`, and runs a program in the home directory.
 /// `ssh` takes its home directory from `/etc/passwd` and ignores `HOME`, and nscd would answer from the real files.
@@ -97,7 +97,7 @@ pub(super) fn command(id: &str) -> Result<Command, StateError> {
         }
     }
     let mut path = directory.join("workstation/bin").into_os_string();
-    for other in tools::directories() {
+    for other in nico_requirements::directories() {
         path.push(":");
         path.push(other);
     }

@@ -113,11 +113,6 @@ impl Flux {
     pub fn mirror(&self) -> String {
         self.registry.oci_base_url()
     }
-
-    /// The registry, for further charts and for faults.
-    pub fn registry(&self) -> &Registry {
-        &self.registry
-    }
 }
 
 async fn serve(

@@ -240,7 +240,7 @@ impl Cluster {
     }
 
     /// Removes all rules for faults of calls.
-    pub fn clear_faults(&self) {
+    pub(crate) fn clear_faults(&self) {
         self.running.shared.look(|state| state.faults.clear());
     }
 

@@ -127,9 +127,8 @@ impl FaultFile {
     /// # Errors
     /// If it is something else, or names a fault or call that there is not.
     pub fn parse(text: &str) -> Result<Self, FaultFileError> {
-        let entries: Option<Vec<Entry>> =
-            serde_saphyr::from_str(text.trim_start_matches('\u{feff}'))
-                .map_err(|error| FaultFileError::Syntax(error.to_string()))?;
+        let entries: Option<Vec<Entry>> = serde_saphyr::from_str(text)
+            .map_err(|error| FaultFileError::Syntax(error.to_string()))?;
         let mut rules = Vec::new();
         for (entry, number) in entries.into_iter().flatten().zip(1..) {
             let rule = entry

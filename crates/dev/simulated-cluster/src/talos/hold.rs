@@ -30,11 +30,6 @@ impl Hold {
         }
     }
 
-    /// Whether the node has come to the point.
-    pub fn is_reached(&self) -> bool {
-        self.shared.look(|state| self.is_reached_in(state))
-    }
-
     fn is_reached_in(&self, state: &State) -> bool {
         let holds = &state.world.machines[self.index].holds;
         holds.contains(&(self.point.clone(), true))

@@ -10,7 +10,8 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use age::secrecy::ExposeSecret;
-use nico_talos_repository::{Keys, Repository};
+use nico_sops::Keys;
+use nico_talos_repository::Repository;
 use sha2::{Digest, Sha256};
 
 use super::model::{DISKS, Version, mac_address, serial};

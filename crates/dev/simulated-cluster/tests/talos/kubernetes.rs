@@ -192,7 +192,12 @@ async fn a_new_bootstrap_begins_with_an_empty_kubernetes() {
 async fn a_snapshot_brings_the_objects_of_an_earlier_cluster_back() {
     let (cluster, _folder) = start(Options::new("1.13", 1, 0)).await;
     cluster.deploy("web", &["cp-1"]).await.unwrap();
-    let snapshot = admin(&cluster, "cp-1").await.etcd_snapshot().await.unwrap();
+    let mut snapshot = Vec::new();
+    admin(&cluster, "cp-1")
+        .await
+        .etcd_snapshot(&mut snapshot)
+        .await
+        .unwrap();
     cluster.replace_disk("cp-1").await;
     let (client, text) = (
         admin(&cluster, "cp-1").await,

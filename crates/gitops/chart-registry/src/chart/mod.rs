@@ -8,13 +8,13 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::{fmt, io};
 
+use nico_versions::Version;
 use serde_json::{Map, Value};
 
 pub(crate) use self::files::LARGEST_CHART;
 use self::files::{Files, Room};
 use crate::document::{self, items, text};
 use crate::error::line;
-use crate::version::Version;
 
 /// The depth of subcharts within subcharts.
 const DEEPEST: usize = 16;
@@ -28,7 +28,7 @@ pub struct Chart {
     pub version: Version,
     /// The version of the application.
     pub app_version: Option<String>,
-    /// The versions of Kubernetes that it is for, as a [`Constraint`](crate::Constraint) reads them.
+    /// The versions of Kubernetes that it is for, as a [`Constraint`](nico_versions::Constraint) reads them.
     /// Helm 4 holds it against a cluster's version without its suffix, such as `-eks.1`.
     pub kube_version: Option<String>,
     /// True if its authors have given it up.
@@ -87,10 +87,9 @@ impl Chart {
         Ok(Self { archive, ..chart })
     }
 
-    /// A file in UTF-8, without a byte order mark.
-    pub fn text(&self, path: &str) -> Option<&str> {
-        let text = str::from_utf8(self.files.get(path)?).ok()?;
-        Some(text.trim_start_matches('\u{feff}'))
+    /// The text of a file.
+    pub fn text(&self, path: &str) -> Option<String> {
+        nico_yaml::decode(self.files.get(path)?).ok()
     }
 
     fn of(files: Files, room: &mut Room, depth: usize) -> Result<Self, ChartError> {

@@ -203,10 +203,10 @@ fn definitions(
             let is_template = path.starts_with("templates/") && rendered.is_none();
             let documents = match is_template {
                 true if text.contains(&format!("\nkind: {KIND}")) => {
-                    nico_chart_registry::documents(&without_actions(text))
+                    nico_chart_registry::documents(&without_actions(&text))
                 }
                 false if path.starts_with("crds/") && is_manifest => {
-                    nico_chart_registry::documents(text)
+                    nico_chart_registry::documents(&text)
                 }
                 _ => continue,
             };

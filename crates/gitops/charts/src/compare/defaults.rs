@@ -1,8 +1,8 @@
 //! Defaults that change: beneath a mapping that we set, under a value of ours, or elsewhere.
 
 use nico_gitops::Severity;
-use nico_gitops::words::count;
 use nico_terminal::text::abridge;
+use nico_terminal::text::count;
 use serde_json::Value;
 
 use super::{Comparison, images};

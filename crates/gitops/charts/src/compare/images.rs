@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use nico_chart_registry::Version;
 use nico_gitops::Severity;
 use nico_gitops::diff::images::image;
 use nico_gitops::kustomize::Object;
 use nico_gitops::yaml::Node;
+use nico_versions::Version;
 use serde_json::Value;
 
 use super::Comparison;

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use nico_chart_registry::{Constraint, Version};
 use nico_gitops::Severity::{Error, Info, Warning};
 use nico_gitops::{Repository, config};
+use nico_versions::{Constraint, Version};
 use serde::Serialize;
 
 use super::Comparison;

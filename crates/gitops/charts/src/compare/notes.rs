@@ -4,9 +4,10 @@
 
 use std::sync::LazyLock;
 
-use nico_chart_registry::{Chart, Version};
+use nico_chart_registry::Chart;
 use nico_gitops::Severity::{Info, Warning};
 use nico_terminal::text::abridge;
+use nico_versions::Version;
 use regex::Regex;
 use serde_json::Value;
 
@@ -153,12 +154,11 @@ fn changes(package: &Package) -> Vec<Note> {
 fn farewell(package: &Package) -> Vec<Note> {
     let mut notes = Vec::new();
     let mut condition = "";
-    for line in package
+    let text = package
         .chart
         .text("templates/NOTES.txt")
-        .unwrap_or_default()
-        .lines()
-    {
+        .unwrap_or_default();
+    for line in text.lines() {
         if line.contains("{{") && line.contains("if ") {
             condition = line;
         }
@@ -188,7 +188,7 @@ fn documents(old: &Package, new: &Package) -> Vec<Note> {
         if !(is_guide || is_log || name.starts_with("readme")) || path.starts_with("templates/") {
             continue;
         }
-        for section in sections(text) {
+        for section in sections(&text) {
             let is_between = section
                 .version()
                 .is_some_and(|version| *from < version && version <= *to);

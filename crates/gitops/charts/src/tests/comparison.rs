@@ -70,7 +70,7 @@ pub(super) fn findings(release: &str, old: &str, new: &str) -> Vec<String> {
         render: &|release, chart, _| match chart.text("failure") {
             Some(why) => Some(Err(why.trim().to_owned())),
             None => {
-                let parsed = load::parse(release.object.node.at.file, chart.text("rendered")?);
+                let parsed = load::parse(release.object.node.at.file, &chart.text("rendered")?);
                 Some(Ok(parsed
                     .documents
                     .into_iter()

@@ -1,7 +1,7 @@
 //! The ways to write a pin, and the edit of each.
 
-use nico_chart_registry::Listed;
 use nico_gitops::graph::Clusters;
+use nico_versions::Listed;
 
 use crate::edit::{self, Move};
 use crate::pins;

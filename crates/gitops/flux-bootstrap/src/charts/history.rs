@@ -129,8 +129,8 @@ fn fits(chart: &Chart, deployed: &str) -> bool {
         deployed.trim_start_matches('v'),
     );
     let is_in_range = || {
-        let range = nico_chart_registry::Constraint::parse(&wanted).ok()?;
-        Some(range.matches(&nico_chart_registry::Version::parse(deployed).ok()?))
+        let range = nico_versions::Constraint::parse(&wanted).ok()?;
+        Some(range.matches(&nico_versions::Version::parse(deployed).ok()?))
     };
     wanted == deployed || !wanted.contains('+') && is_in_range() == Some(true)
 }

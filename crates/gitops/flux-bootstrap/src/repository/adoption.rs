@@ -1,5 +1,6 @@
 //! A release of a helmfile, with the name and the values of the HelmRelease that will take it over. Pure.
 
+use nico_chart_registry::merge;
 use nico_gitops::graph::{Graph, HELM_GROUP, Kustomization};
 use nico_gitops::kustomize::{Object, kustomization_file};
 use nico_gitops::render::{Chart, Origin, Remote};
@@ -56,9 +57,9 @@ pub(super) fn release(
         }
     }
     for (_, above) in written {
-        values::merge(&mut release.values, above.clone());
+        merge(&mut release.values, above);
     }
-    values::merge(&mut release.values, set);
+    merge(&mut release.values, &set);
     Ok(release)
 }
 
@@ -153,9 +154,7 @@ fn merged(
         };
         let done = match (text, from.text_of("targetPath")) {
             (Some(text), Some(path)) => values::set(&mut inline, path, &text),
-            (Some(text), None) => {
-                values::parse(&text).map(|above| values::merge(&mut merged, above))
-            }
+            (Some(text), None) => values::parse(&text).map(|above| merge(&mut merged, &above)),
             (None, _) => {
                 let note = format!(
                     "{what} is not in the repository; the release is first installed without \
@@ -167,7 +166,7 @@ fn merged(
         };
         done.map_err(|why| format!("{what}: {why}"))?;
     }
-    values::merge(&mut merged, inline);
+    merge(&mut merged, &inline);
     Ok(merged)
 }
 

@@ -268,8 +268,11 @@ fn whatever_is_not_understood_is_an_error_with_its_line() {
             "bootstrap/none.yaml: there is no such file",
         ),
         ("  values: [../../up.yaml]", "outside the repository"),
-        ("  values: ['{{ if .Values.a }}']", "`if` is not supported"),
-        ("  values: ['{{ .Values.a }}']", "`.Values.a`"),
+        ("  values: ['{{ if .Values.a }}']", "`if` without `end`"),
+        (
+            "  values: ['{{ .Values.a }}']",
+            "`.Values`, which has no value",
+        ),
         (
             "  values: ['{{ requiredEnv \"HOME\" }}']",
             "unknown variable HOME",
@@ -278,7 +281,7 @@ fn whatever_is_not_understood_is_an_error_with_its_line() {
             "  values: ['{{ exec \"op\" (list) }}']",
             "running op from a template is not supported",
         ),
-        ("  values: ['{{ readFile (']", "expected a value"),
+        ("  values: ['{{ readFile (']", "`{{` without `}}`"),
         (
             "  hooks: [{events: [postsync], command: kubectl, args: [wait, --for=delete, crd/a.b]}]",
             "hook is not supported",

@@ -2,8 +2,10 @@
 
 use std::collections::HashMap;
 
+use nico_terminal::text::count;
+
 use crate::markdown;
-use crate::words::{count, printable};
+use crate::words::printable;
 
 use super::{Action, Change, Diff};
 
@@ -76,7 +78,7 @@ impl Diff {
             )
         });
         markdown::comment(
-            &format!("nico diff: {}", self.summary()),
+            &format!("nico gitops diff: {}", self.summary()),
             remarks.into_iter().chain(images).chain(changes),
         )
     }

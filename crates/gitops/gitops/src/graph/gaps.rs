@@ -64,7 +64,7 @@ impl Gap {
 
 impl Graph {
     /// The first unknown part of the cluster that may have an object of this API group.
-    pub fn gap_for(&self, group: &str) -> Option<Doubt> {
+    pub(crate) fn gap_for(&self, group: &str) -> Option<Doubt> {
         let needed = match group {
             "apiextensions.k8s.io" => Content::Definitions,
             group if group.ends_with(".fluxcd.io") => Content::Anything,

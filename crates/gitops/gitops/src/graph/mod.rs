@@ -145,13 +145,13 @@ impl Graph {
     }
 
     /// All objects of the repository, applied by a Kustomization or not.
-    pub fn all_objects(&self) -> impl Iterator<Item = &Object> {
+    pub(crate) fn all_objects(&self) -> impl Iterator<Item = &Object> {
         let applied = self.objects().map(|(_, object)| object);
         applied.chain(&self.rest)
     }
 
     /// All objects of the repository, and the root Kustomizations.
-    pub fn checked_objects(&self) -> impl Iterator<Item = &Object> {
+    pub(crate) fn checked_objects(&self) -> impl Iterator<Item = &Object> {
         let kustomizations = self.kustomizations.values().map(|known| &known.object);
         self.all_objects().chain(kustomizations)
     }
@@ -232,7 +232,7 @@ impl Graph {
     }
 
     /// The Kustomizations that depend on this one.
-    pub fn dependants(&self, key: &Key) -> impl Iterator<Item = &Kustomization> {
+    pub(crate) fn dependants(&self, key: &Key) -> impl Iterator<Item = &Kustomization> {
         let dependants = self.dependants.get_or_init(|| {
             let mut dependants: BTreeMap<Key, BTreeSet<Key>> = BTreeMap::new();
             for (key, kustomization) in &self.kustomizations {
@@ -264,7 +264,7 @@ impl Kustomization {
     }
 
     /// True if the Flux Operator makes it, and it stands in no file.
-    pub fn is_made_of_sync(&self) -> bool {
+    pub(crate) fn is_made_of_sync(&self) -> bool {
         sync::is_made_of_sync(&self.object)
     }
 
@@ -283,12 +283,12 @@ impl Kustomization {
     }
 
     /// True if it becomes ready only after its objects.
-    pub fn signals_readiness(&self) -> bool {
+    pub(crate) fn signals_readiness(&self) -> bool {
         self.waits() || self.has_health_checks()
     }
 
     /// True if it has `healthChecks`.
-    pub fn has_health_checks(&self) -> bool {
+    pub(crate) fn has_health_checks(&self) -> bool {
         let checks = self.spec("healthChecks");
         checks.is_some_and(|checks| !checks.items().is_empty())
     }

@@ -25,12 +25,12 @@ impl Graph {
     }
 
     /// True if one Kustomization becomes ready only after another one.
-    pub fn is_ready_after(&self, key: &Key, other: &Key) -> bool {
+    pub(crate) fn is_ready_after(&self, key: &Key, other: &Key) -> bool {
         self.ahead(key.clone(), true).ready.contains(other)
     }
 
     /// True if `wait: true` would be a deadlock: the Kustomization applies one that waits for it.
-    pub fn cannot_wait(&self, kustomization: &Kustomization) -> bool {
+    pub(crate) fn cannot_wait(&self, kustomization: &Kustomization) -> bool {
         let own = kustomization.key();
         let objects = kustomization.objects.iter();
         let mut made = objects

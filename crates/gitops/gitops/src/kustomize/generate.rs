@@ -143,8 +143,9 @@ fn content(entry: &Node, read: &mut Read<'_>) -> Result<Content, String> {
     environments.extend(entry.text_of("env").map(str::to_owned));
     for path in environments {
         let bytes = read(&path, Usage::Variables)?;
-        let text = str::from_utf8(&bytes).map_err(|_| format!("{path} is not UTF-8"))?;
-        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+        let (text, false) = encoding_rs::UTF_8.decode_with_bom_removal(&bytes) else {
+            return Err(format!("{path} is not UTF-8"));
+        };
         for line in text.split('\n') {
             let line = line.strip_suffix('\r').unwrap_or(line).trim_start();
             if line.is_empty() || line.starts_with('#') {

@@ -39,7 +39,6 @@ mod references;
 mod remote;
 mod replacements;
 mod resource_set;
-mod selector;
 mod source_ignore;
 mod strategic;
 mod substitute;
@@ -122,7 +121,7 @@ fn kustomization_files(repository: &Repository, folder: &str) -> impl Iterator<I
 }
 
 /// File names of kustomizations, in kustomize's order.
-pub const KUSTOMIZATION_FILES: [&str; 3] =
+pub(crate) const KUSTOMIZATION_FILES: [&str; 3] =
     ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 
 /// The folders with a kustomization, in the order of their paths. `.` is the root.

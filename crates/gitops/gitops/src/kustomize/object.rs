@@ -154,7 +154,7 @@ impl Object {
     }
 
     /// The location of `spec`; that of the object if it has none.
-    pub fn spec_at(&self) -> Location {
+    pub(crate) fn spec_at(&self) -> Location {
         let spec = self.node.field("spec");
         spec.map_or(self.node.at, |field| field.key_at)
     }
@@ -166,7 +166,7 @@ impl Object {
     }
 
     /// The location of a field of `spec`; that of `spec` if it is missing.
-    pub fn spec_field_at(&self, key: &str) -> Location {
+    pub(crate) fn spec_field_at(&self, key: &str) -> Location {
         let field = self.node.get("spec").and_then(|spec| spec.field(key));
         field.map_or_else(|| self.spec_at(), |field| field.key_at)
     }
@@ -178,7 +178,7 @@ impl Object {
     }
 
     /// The namespace in its file, if the build has changed it.
-    pub fn written_namespace(&self) -> Option<&Node> {
+    pub(crate) fn written_namespace(&self) -> Option<&Node> {
         let now = self.namespace();
         let written = self.written_namespace.as_ref();
         written.filter(|written| written.text() != Some(now))
@@ -196,7 +196,7 @@ impl Object {
     }
 
     /// True if a `ResourceSet` creates it, some time after its Kustomization was applied.
-    pub fn is_of_set(&self) -> bool {
+    pub(crate) fn is_of_set(&self) -> bool {
         self.is_of_set
     }
 

@@ -1,12 +1,13 @@
 //! `patches`, `patchesJson6902` and `patchesStrategicMerge`: targets, options and application.
 
+use nico_objects::label_selector::LabelSelector;
+
 use crate::yaml::{Node, Shared, Value};
 
 use super::identity::Identity;
 use super::limits::check_object;
 use super::name_pattern::NamePattern;
 use super::object::Object;
-use super::selector::Selector;
 use super::{json_patch, labels, linked_labels, strategic, yaml_1_1};
 
 /// The content of a patch.
@@ -26,8 +27,8 @@ pub(super) struct Target {
     kind: Option<NamePattern>,
     name: Option<NamePattern>,
     namespace: Option<NamePattern>,
-    labels: Selector,
-    annotations: Selector,
+    labels: LabelSelector,
+    annotations: LabelSelector,
 }
 
 impl Patch {
@@ -133,8 +134,8 @@ impl Target {
             NamePattern::new(text).ok_or_else(wrong).map(Some)
         };
         let selector = |key: &str| {
-            Selector::parse(node.text_of(key).unwrap_or_default())
-                .ok_or_else(|| format!("{key} has a form that is not supported here"))
+            LabelSelector::parse(node.text_of(key).unwrap_or_default())
+                .map_err(|problem| format!("{key} is not valid: {problem}"))
         };
         Ok(Self {
             group: pattern("group")?,
@@ -174,8 +175,16 @@ impl Target {
 
     /// True if the target's label and annotation selectors match.
     pub(super) fn fits_metadata(&self, object: &Object) -> bool {
-        let has = |selector: &Selector, field: &str| {
-            selector.matches(object.node.path(&["metadata", field]))
+        let has = |selector: &LabelSelector, field: &str| {
+            selector.matches(|key| {
+                Some(
+                    object
+                        .node
+                        .path(&["metadata", field, key])?
+                        .scalar_text()
+                        .unwrap_or_default(),
+                )
+            })
         };
         has(&self.labels, "labels") && has(&self.annotations, "annotations")
     }

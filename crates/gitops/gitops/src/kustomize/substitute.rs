@@ -126,11 +126,6 @@ impl Variables {
         self.places.insert(name.to_owned(), at);
     }
 
-    /// True if a variable has a value, known or not.
-    pub fn defines(&self, name: &str) -> bool {
-        self.values.contains_key(name)
-    }
-
     /// The location of the name of a variable, where it is defined.
     pub fn place(&self, name: &str) -> Option<Location> {
         self.places.get(name).copied()

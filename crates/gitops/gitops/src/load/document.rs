@@ -2,15 +2,13 @@
 //!
 //! A syntax error in one document does not hide the others: parsing goes on with the next one.
 
-mod alias_keys;
-mod apostrophes;
 mod extent;
 mod fields;
-mod spacing;
 
 use std::collections::HashMap;
 
 use granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, Span, Tag};
+use nico_yaml::Normalized;
 
 use crate::catalogue::{FLX023, LOD002};
 use crate::finding::Finding;
@@ -75,28 +73,27 @@ pub struct Ignore {
 
 /// Parses the documents of a file.
 pub fn parse(file: FileId, text: &str) -> Parsed {
-    let masked = alias_keys::masked(apostrophes::masked(text, options), options);
-    let parsed = read(file, text, &masked);
-    let has = |part: &str| parsed.findings.iter().any(|it| it.message.contains(part));
-    let mended = if has("this is not YAML") {
-        spacing::masked(&masked, options)
-    } else {
-        None
-    };
-    mended.map_or(parsed, |mended| read(file, text, &mended))
+    let parsed = read(file, text, &Normalized::unchanged(text));
+    let is_syntax = |it: &Finding| it.rule.id == FLX023.id && !is_duplicate_key(it);
+    if !parsed.findings.iter().any(is_syntax) {
+        return parsed;
+    }
+    match Normalized::of(text) {
+        normalized if normalized.text() == text => parsed,
+        normalized => read(file, text, &normalized),
+    }
 }
 
-/// Parses `masked`, a text of the same length that YAML 1.2 reads as go-yaml reads `text`.
-fn read(file: FileId, text: &str, masked: &str) -> Parsed {
+fn read(file: FileId, text: &str, normalized: &Normalized<'_>) -> Parsed {
     let mut reader = Reader {
         file,
         text,
-        masked,
+        normalized,
         parsed: Parsed::default(),
         builder: Builder::default(),
         alias_bytes_left: ALIAS_BYTES.max(text.len().saturating_mul(ALIAS_FACTOR)),
     };
-    let mut parser = Parser::new_from_str_with_options(masked, options());
+    let mut parser = Parser::new_from_str_with_options(normalized.text(), options());
     let mut parsed_bytes = 0;
     loop {
         if reader.parsed.findings.len() >= MAX_FINDINGS {
@@ -106,7 +103,7 @@ fn read(file: FileId, text: &str, masked: &str) -> Parsed {
         match parser.next_event() {
             None | Some(Ok((Event::StreamEnd { .. }, _))) => break,
             Some(Ok((event, span))) => {
-                parsed_bytes = end_of(&span);
+                parsed_bytes = reader.end_of(&span);
                 reader.event(event, span);
             }
             Some(Err(error)) => {
@@ -135,7 +132,7 @@ struct Reader<'text> {
     file: FileId,
     text: &'text str,
     /// The text that the parser reads.
-    masked: &'text str,
+    normalized: &'text Normalized<'text>,
     parsed: Parsed,
     builder: Builder,
     alias_bytes_left: usize,
@@ -186,22 +183,12 @@ impl Reader<'_> {
         match event {
             Event::DocumentStart { .. } => {
                 self.builder = Builder {
-                    start: start_of(&span),
+                    start: self.start_of(&span),
                     ..Builder::default()
                 };
             }
             Event::DocumentEnd { .. } => self.end_document(&span),
             Event::Comment { value, .. } => self.comment(&value, &span),
-            Event::Scalar { value, style, .. }
-                if style.is_plain()
-                    && alias_keys::is_masked(self.text, self.masked, start_of(&span)) =>
-            {
-                let name = value.get(1..).unwrap_or_default();
-                match alias_keys::anchor(self.text, &self.builder.anchors, name) {
-                    Some(anchor) => self.alias(anchor, &span),
-                    None => self.event(Event::unresolved_alias(name.into()), span),
-                }
-            }
             Event::Scalar {
                 value,
                 style,
@@ -209,9 +196,7 @@ impl Reader<'_> {
                 tag,
                 ..
             } => {
-                let range = start_of(&span)..end_of(&span);
-                let restored = apostrophes::restored(&value, range, self.text, self.masked);
-                let text = restored.as_deref().unwrap_or(&value);
+                let text = &*value;
                 if style.is_folded()
                     && let Some(text) = block_scalar::refolded(text)
                 {
@@ -253,9 +238,10 @@ impl Reader<'_> {
     }
 
     fn open(&mut self, anchor: usize, span: &Span, content: OpenContent) {
+        let start = self.start_of(span);
         self.builder.open.push(Open {
             anchor,
-            start: start_of(span),
+            start,
             content,
         });
     }
@@ -276,8 +262,8 @@ impl Reader<'_> {
         };
         // The end event of a block is located at the next token; its real end is that of its last entry.
         let end = match self.text.as_bytes().get(open.start) {
-            Some(b'{' | b'[') => end_of(span),
-            _ => last.map_or_else(|| end_of(span), |end| end as usize),
+            Some(b'{' | b'[') => self.end_of(span),
+            _ => last.map_or_else(|| self.end_of(span), |end| end as usize),
         };
         let node = Node {
             at: Location::new(self.file, open.start, end),
@@ -432,7 +418,7 @@ impl Reader<'_> {
         let Some(root) = builder.root.filter(|_| !builder.is_broken) else {
             return;
         };
-        let bytes = start_of(span).saturating_sub(builder.start);
+        let bytes = self.start_of(span).saturating_sub(builder.start);
         if bytes > MAX_DOCUMENT_BYTES {
             self.parsed.findings.push(Finding::new(
                 &LOD002,
@@ -463,9 +449,8 @@ impl Reader<'_> {
             ErrorKind::InvalidTrailingDoubleQuotedScalar => '"',
             _ => return None,
         };
-        let rest = self
-            .masked
-            .get(parsed_bytes..error.marker().byte_offset()?)?;
+        let end = self.normalized.origin(error.marker().byte_offset()?);
+        let rest = self.text.get(parsed_bytes..end)?;
         let start = rest.find(quote)?;
         rest[start..].contains('\n').then_some(parsed_bytes + start)
     }
@@ -482,7 +467,8 @@ impl Reader<'_> {
         }
         let offset = marker
             .byte_offset()
-            .unwrap_or_else(|| offset_of(self.text, marker.line(), marker.col()));
+            .unwrap_or_else(|| offset_of(self.normalized.text(), marker.line(), marker.col()));
+        let offset = self.normalized.origin(offset);
         let at = Location::new(self.file, offset, offset);
         let what = error.info();
         let rule = if what.contains("nesting") || what.contains("limit") {
@@ -520,8 +506,17 @@ impl Reader<'_> {
         self.parsed.findings.push(finding);
     }
 
+    fn start_of(&self, span: &Span) -> usize {
+        self.normalized
+            .origin(span.start.byte_offset().unwrap_or(0))
+    }
+
+    fn end_of(&self, span: &Span) -> usize {
+        self.normalized.origin(span.end.byte_offset().unwrap_or(0))
+    }
+
     fn at(&self, span: &Span) -> Location {
-        Location::new(self.file, start_of(span), end_of(span))
+        Location::new(self.file, self.start_of(span), self.end_of(span))
     }
 }
 
@@ -534,14 +529,6 @@ fn scalar_value(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Value {
         _ if style.is_plain() => scalar::resolve(text),
         _ => Value::Text(text.into()),
     }
-}
-
-fn start_of(span: &Span) -> usize {
-    span.byte_range().map_or(0, |range| range.start)
-}
-
-fn end_of(span: &Span) -> usize {
-    span.byte_range().map_or(0, |range| range.end)
 }
 
 fn offset_of(text: &str, line: usize, column: usize) -> usize {

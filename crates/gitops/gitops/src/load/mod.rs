@@ -11,6 +11,8 @@ mod scalar;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
+use encoding_rs::{Encoding, UTF_8};
+
 use crate::finding::Finding;
 use crate::parallel;
 use crate::source::{FileId, Location, Sources};
@@ -23,7 +25,7 @@ pub use document::{Ignore, parse};
 pub(crate) use scalar::{is_text as is_plain_text, resolve as plain_scalar};
 
 /// Larger files are not read: 32 MiB.
-pub const MAX_FILE_BYTES: u64 = 32 * 1024 * 1024;
+pub(crate) const MAX_FILE_BYTES: u64 = 32 * 1024 * 1024;
 
 /// An unparsed file.
 #[derive(Debug)]
@@ -217,7 +219,8 @@ impl Repository {
             let is_utf_16 = self
                 .encoded
                 .get(&id)
-                .is_some_and(|bytes| decode::is_utf_16(bytes));
+                .and_then(|bytes| Encoding::for_bom(bytes))
+                .is_some_and(|(encoding, _)| encoding != UTF_8);
             if let Some(second) = parsed.documents.get(1).filter(|_| is_utf_16) {
                 parsed.findings.push(decode::lost_document(second.at));
             }
@@ -244,18 +247,22 @@ impl Repository {
                 return None;
             }
         };
-        let is_encoded = decode::is_utf_16(&bytes) || bytes.starts_with("\u{feff}".as_bytes());
-        let encoded = is_encoded.then(|| bytes.clone());
-        match decode::text(bytes) {
+        match nico_yaml::decode(&bytes) {
             Ok(text) => {
                 let id = self.sources.add(file.path, text);
-                self.encoded.extend(encoded.map(|bytes| (id, bytes)));
+                if Encoding::for_bom(&bytes).is_some() {
+                    self.encoded.insert(id, bytes);
+                }
                 Some(id)
             }
-            Err(error) => {
-                let id = self.sources.add(file.path, error.readable_part.clone());
-                let at = Location::new(id, error.readable_part.len(), error.readable_part.len());
-                self.findings.push(decode::not_text(at, &error));
+            Err(nico_yaml::NotText { offset, .. }) => {
+                // The header of an encrypted file may start with NUL.
+                let mut readable = UTF_8.decode(&bytes).0.into_owned();
+                let malformed = readable[offset..].find(char::REPLACEMENT_CHARACTER);
+                readable.truncate(malformed.map_or(readable.len(), |it| offset + it));
+                let id = self.sources.add(file.path, readable);
+                self.findings
+                    .push(decode::not_text(Location::new(id, offset, offset)));
                 self.broken.insert(id);
                 None
             }

@@ -167,10 +167,8 @@ impl Helm {
     fn keep(&self, remote: &Remote, archive: &[u8]) -> io::Result<PathBuf> {
         let cache = self.cache_of(remote);
         fs::create_dir_all(&cache)?;
-        let file = tempfile::NamedTempFile::new_in(&cache)?;
-        fs::write(&file, archive)?;
         let path = cache.join(&remote.archives()[0]);
-        file.persist(&path)?;
+        nico_files::write_private(&path, archive)?;
         Ok(path)
     }
 

@@ -17,11 +17,11 @@ use crate::load::{self, Repository};
 use crate::parallel;
 use crate::schema;
 use crate::source::Location;
-use crate::words::count;
 
 pub use chart::{Chart, NotRendered, Origin, Remote, SecretRefs};
 use helm::Helm;
 pub(crate) use misspelt::misspelt_values;
+use nico_terminal::text::count;
 
 /// Kinds that charts ask for, and that a cluster has if its values switch them on.
 const USUAL_KINDS: [&str; 5] = [

@@ -167,7 +167,7 @@ impl<'repository> Report<'repository> {
 
     /// Adds the Kustomizations from other repositories, and the parents of objects.
     #[must_use]
-    pub fn with_clusters(mut self, clusters: &[Graph]) -> Self {
+    pub(crate) fn with_clusters(mut self, clusters: &[Graph]) -> Self {
         let all = clusters.iter().flat_map(|graph| &graph.kustomizations);
         let external = all.filter(|(_, kustomization)| !kustomization.is_here);
         let external = external.map(|((namespace, name), _)| format!("{namespace}/{name}"));
@@ -178,28 +178,28 @@ impl<'repository> Report<'repository> {
 
     /// Adds the kinds without a schema.
     #[must_use]
-    pub fn with_schemas(mut self, clusters: &[Graph], settings: &Settings) -> Self {
+    pub(crate) fn with_schemas(mut self, clusters: &[Graph], settings: &Settings) -> Self {
         self.without_schema = schema::kinds_without(clusters, settings);
         self
     }
 
     /// Adds the rendered HelmReleases.
     #[must_use]
-    pub fn with_rendering(mut self, rendering: Rendering) -> Self {
+    pub(crate) fn with_rendering(mut self, rendering: Rendering) -> Self {
         self.rendering = rendering;
         self
     }
 
     /// Sets the checked rules, if these are not all.
     #[must_use]
-    pub fn with_rules(mut self, rules: Vec<&'static Rule>) -> Self {
+    pub(crate) fn with_rules(mut self, rules: Vec<&'static Rule>) -> Self {
         self.rules = rules;
         self
     }
 
     /// Leaves out the findings of some rules, and counts them.
     #[must_use]
-    pub fn without_habits(mut self, rules: &[&'static Rule]) -> Self {
+    pub(crate) fn without_habits(mut self, rules: &[&'static Rule]) -> Self {
         for rule in rules {
             for _ in self
                 .findings

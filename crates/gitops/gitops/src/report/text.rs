@@ -4,10 +4,11 @@ use std::cmp::Reverse;
 use std::fmt::Write;
 
 use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
+use nico_terminal::text::count;
 
 use crate::finding::{Finding, Severity};
 use crate::markdown;
-use crate::words::{count, printable};
+use crate::words::printable;
 
 use super::{Cause, Report};
 
@@ -39,7 +40,7 @@ pub fn markdown(report: &Report<'_>) -> String {
         .map(|cause| render(&Renderer::plain(), report, cause));
     let sections = [summary(report)].into_iter().chain(findings);
     markdown::comment(
-        "nico check",
+        "nico gitops check",
         sections.map(|text| markdown::block("text", &text)),
     )
 }

@@ -7,7 +7,7 @@ use crate::rules::{Context, Rule};
 use crate::yaml::{Field, Node};
 
 /// A YAML file in a ConfigMap with a syntax error.
-pub static FLX029: Rule = Rule {
+pub(crate) static FLX029: Rule = Rule {
     id: "FLX029",
     title: "a ConfigMap key named `*.yaml` contains valid YAML",
     severity: Severity::Warning,
@@ -20,7 +20,7 @@ pub static FLX029: Rule = Rule {
 const TEMPLATES: [&str; 5] = ["{{", "{%", "<%", "${", "ENC["];
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     // The files of a generator are checked when they are loaded.
     let maps = context.graph.of_kind("", "ConfigMap");

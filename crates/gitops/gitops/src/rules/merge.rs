@@ -87,12 +87,7 @@ fn names(clusters: &Clusters, affected: &[usize]) -> String {
     let homes = affected
         .iter()
         .filter_map(|number| clusters[*number].home.as_deref());
-    let named: Vec<&str> = homes.take(NAMED).collect();
-    let named = named.join(", ");
-    match affected.len().saturating_sub(NAMED) {
-        0 => format!("in {named}"),
-        more => format!("in {named} and {more} more"),
-    }
+    format!("in {}", nico_terminal::text::list(homes, NAMED))
 }
 
 #[cfg(test)]

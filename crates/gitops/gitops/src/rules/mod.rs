@@ -6,24 +6,24 @@
 mod absence;
 pub mod bootstrap;
 pub(crate) mod check_flux_config;
-pub mod embedded;
+pub(crate) mod embedded;
 pub mod flux;
 pub(crate) mod habits;
 pub mod helm;
 mod installed_flux;
 mod merge;
-pub mod network;
-pub mod nico;
+pub(crate) mod network;
+pub(crate) mod nico;
 mod preinstalled;
 pub mod schema;
 mod scripts;
 pub mod secrets;
-pub mod sources;
+pub(crate) mod sources;
 pub mod substitution;
 pub mod talos;
 pub(crate) mod unapplied;
 pub mod versions;
-pub mod workloads;
+pub(crate) mod workloads;
 
 use std::collections::BTreeSet;
 

@@ -9,7 +9,7 @@ use crate::rules::{Context, Rule};
 use crate::yaml::Node;
 
 /// A machine that is described twice, or used twice.
-pub static NIC001: Rule = Rule {
+pub(crate) static NIC001: Rule = Rule {
     id: "NIC001",
     title: "a machine is described once, and used once",
     severity: Severity::Error,
@@ -19,7 +19,7 @@ pub static NIC001: Rule = Rule {
 };
 
 /// A reference to a missing object.
-pub static NIC002: Rule = Rule {
+pub(crate) static NIC002: Rule = Rule {
     id: "NIC002",
     title: "what an object of NICO names or selects is in the repository",
     severity: Severity::Warning,
@@ -32,7 +32,7 @@ const MACHINES: &str = "nio.homystack.com";
 const CLUSTERS: &str = "nico.homystack.com";
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let graph = context.graph;
     let machines: Vec<&Object> = graph.of_kind(MACHINES, "Machine").collect();
     let mut findings = same_address(&machines);
@@ -168,16 +168,12 @@ fn selects(selector: &Node, machine: &Object) -> bool {
 fn fits(expression: &Node, machine: &Object) -> bool {
     let label = machine.metadata("labels", expression.text_of("key").unwrap_or_default());
     let values = expression.get("values").map_or(&[][..], Node::items);
-    let is_among = label.is_some_and(|label| {
-        values
-            .iter()
-            .any(|value| value.scalar_text() == Some(label))
-    });
-    match expression.text_of("operator") {
-        Some("In") => is_among,
-        Some("NotIn") => !is_among,
-        Some("Exists") => label.is_some(),
-        Some("DoesNotExist") => label.is_none(),
-        _ => true,
-    }
+    let operator = expression.text_of("operator").unwrap_or_default();
+    // The schema's rule reports any other operator.
+    !["In", "NotIn", "Exists", "DoesNotExist"].contains(&operator)
+        || nico_objects::selectors::holds(
+            operator,
+            values.iter().filter_map(Node::scalar_text),
+            label,
+        )
 }

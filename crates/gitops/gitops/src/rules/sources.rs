@@ -12,7 +12,7 @@ use crate::rules::{Context, Rule};
 use crate::yaml::Node;
 
 /// A source that no kustomization includes.
-pub static SRC001: Rule = Rule {
+pub(crate) static SRC001: Rule = Rule {
     id: "SRC001",
     title: "a file with a source is listed in the kustomization beside it",
     severity: Severity::Info,
@@ -22,7 +22,7 @@ pub static SRC001: Rule = Rule {
 };
 
 /// A source whose fields do not fit together.
-pub static SRC002: Rule = Rule {
+pub(crate) static SRC002: Rule = Rule {
     id: "SRC002",
     title: "the URL of a source fits its type, and an OCI source of a chart picks the chart's layer",
     severity: Severity::Warning,
@@ -32,7 +32,7 @@ pub static SRC002: Rule = Rule {
 };
 
 /// A missing `ref`, or an interval below a minute.
-pub static SRC003: Rule = Rule {
+pub(crate) static SRC003: Rule = Rule {
     id: "SRC003",
     title: "a source specifies its `ref`, and is not polled too often",
     severity: Severity::Info,
@@ -45,7 +45,7 @@ pub static SRC003: Rule = Rule {
 const CHART_LAYER: &str = "application/vnd.cncf.helm.chart.content.v1.tar+gzip";
 
 /// Checks the rules of this module. Unreferenced files ([`SRC001`]) are found together with those of other kinds.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let graph = context.graph;
     let mut findings = Vec::new();
     for source in graph.of_kind(SOURCE_GROUP, "HelmRepository") {

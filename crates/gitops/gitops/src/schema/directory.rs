@@ -57,7 +57,11 @@ pub enum Error {
 ///
 /// # Errors
 /// If the folder cannot be read, or a schema is not JSON.
-pub fn read(root: &Path, clusters: &[Graph], kubernetes: Option<u32>) -> Result<ByKind, Error> {
+pub(crate) fn read(
+    root: &Path,
+    clusters: &[Graph],
+    kubernetes: Option<u32>,
+) -> Result<ByKind, Error> {
     let folders = folders(root, kubernetes)?;
     let objects = clusters.iter().flat_map(Graph::checked_objects);
     let kinds = objects.map(|object| (object.group(), object.version(), object.kind()));
@@ -96,8 +100,8 @@ fn definitions(root: &Path) -> Result<ByKind, Error> {
             continue;
         }
         let bytes = fs::read(&path).map_err(|source| failed(&path, source))?;
-        let text =
-            nico_yaml::decode(bytes).ok_or_else(|| failed(&path, ErrorKind::InvalidData.into()))?;
+        let text = nico_yaml::decode(&bytes)
+            .map_err(|it| failed(&path, io::Error::new(ErrorKind::InvalidData, it)))?;
         if !text.contains("CustomResourceDefinition") {
             continue;
         }

@@ -7,8 +7,7 @@ use kube::ResourceExt;
 use serde::{Deserialize, Serialize};
 
 use super::KubernetesCluster;
-use crate::stored::{self, Stored};
-use crate::unreadable::Unreadable;
+use crate::stored::{self, Stored, Unreadable};
 
 /// The value of [`STOP`](crate::labels::STOP).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

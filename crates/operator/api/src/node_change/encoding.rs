@@ -21,8 +21,7 @@ use crate::labels::{
 
 use crate::machine_operation::OperationType;
 use crate::reason::ConfigurationReason;
-use crate::stored::{Record, Stored};
-use crate::unreadable::Unreadable;
+use crate::stored::{Record, Stored, Unreadable};
 use crate::{MachineOperation, NixosConfiguration};
 
 type Annotations = BTreeMap<String, String>;

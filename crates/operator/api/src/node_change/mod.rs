@@ -21,7 +21,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::NixosConfigurationSpec;
 use crate::stored;
-pub use crate::unreadable::Unreadable;
+#[doc(inline)]
+pub use crate::stored::Unreadable;
 pub use encoding::{health_check_patch, permit_patch};
 pub use failure::{FailedStep, Failure};
 use health_check::{Effect, HealthCheck};
@@ -181,13 +182,6 @@ pub struct Durations {
 
 impl stored::Record for Durations {
     const KIND: stored::Kind = stored::Kind::UpdateSeconds;
-}
-
-impl Durations {
-    /// Reads the durations that are stored on a configuration.
-    pub fn of(configuration: &crate::NixosConfiguration) -> Self {
-        NodeChange::without_previous(configuration).durations
-    }
 }
 
 impl NodeChange {

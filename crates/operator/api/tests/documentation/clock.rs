@@ -27,7 +27,7 @@ fn no_controller_reads_the_date_from_the_system() {
             .unwrap_or_default();
         assert!(
             !code.contains("Timestamp::now") && !code.contains("Zoned::now"),
-            "{} has to use nico_runtime::clock::now",
+            "{} has to use nico_clock::now",
             file.display()
         );
     }

@@ -10,8 +10,8 @@ use kube::runtime::{WatchStreamExt, watcher};
 use nico_api::etcd_backup::Storage;
 use nico_api::machine_operation::OperationPhase;
 use nico_api::{EtcdBackup, EtcdBackupStatus, KubernetesCluster, Machine, labels};
+use nico_clock as clock;
 use nico_cluster_plan::role::Role;
-use nico_runtime::clock;
 
 use super::copies::Copies;
 use super::schedule::{Key, Listing, Schedule};
@@ -98,7 +98,7 @@ pub(super) async fn delete_expired(
     };
     let restores = environment.list(&namespace, &ListParams::default()).await?;
     let mut result = Ok(());
-    for backup in retention::expired(&backups, keep, &restores, nico_runtime::clock::now()) {
+    for backup in retention::expired(&backups, keep, &restores, nico_clock::now()) {
         let delete = async {
             if let Some(status) = backup.status.as_ref().filter(|_| backup.is_good()) {
                 let repository = Repository::open(

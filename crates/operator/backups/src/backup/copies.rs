@@ -195,7 +195,7 @@ impl<'a> Copies<'a> {
     pub(super) async fn spread(&mut self, backups: &[EtcdBackup], keep: i32) -> Result<(), Error> {
         let (stored, (kept, dropped)) = (
             self.repository.names().await?,
-            retention::on_nodes(backups, keep, nico_runtime::clock::now()),
+            retention::on_nodes(backups, keep, nico_clock::now()),
         );
         let (local, remote, stored, kept, dropped) =
             (self.local, &self.remote, &stored, &kept, &dropped);

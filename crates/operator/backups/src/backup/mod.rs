@@ -19,7 +19,7 @@ use kube::ResourceExt;
 use nico_api::labels::BACKUP_CONTROLLER;
 use nico_api::machine_operation::OperationPhase;
 use nico_api::{EtcdBackup, EtcdBackupStatus, KubernetesCluster};
-use nico_runtime::clock;
+use nico_clock as clock;
 use nico_runtime::events::EventKind;
 use nico_runtime::status;
 

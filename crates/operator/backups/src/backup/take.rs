@@ -5,9 +5,9 @@ use kube::ResourceExt;
 use nico_api::etcd_restore::Mark;
 use nico_api::machine_operation::OperationPhase;
 use nico_api::{EtcdBackup, EtcdBackupStatus, KubernetesCluster, Machine};
+use nico_clock as clock;
 use nico_cluster_plan::role::Role;
 use nico_distribution::script::restore::read_backup;
-use nico_runtime::clock;
 use nico_runtime::events::EventKind;
 use tokio_util::io::SyncIoBridge;
 
@@ -112,9 +112,9 @@ async fn store(
             distribution: manifest.distribution,
             kubernetes_version: manifest.kubernetes_version,
             commit: manifest.commit,
-            incarnation: manifest
-                .incarnation
-                .or(cluster.uid().map(|it| archive::incarnation(it.as_bytes()))),
+            incarnation: manifest.incarnation.or(cluster
+                .uid()
+                .map(|it| nico_cluster_plan::naming::incarnation(it.as_bytes()))),
             storage: storage.clone(),
             ..started.clone()
         };

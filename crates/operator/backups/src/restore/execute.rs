@@ -11,8 +11,8 @@ use nico_api::machine_operation::OperationPhase;
 use nico_api::{
     EtcdBackup, EtcdBackupSpec, EtcdRestore, EtcdRestoreStatus, KubernetesCluster, Machine,
 };
+use nico_clock as clock;
 use nico_distribution::script::restore::Scripts;
-use nico_runtime::clock;
 use nico_runtime::events::EventKind;
 use nico_runtime::{finalizers, status};
 use serde_json::json;

@@ -26,7 +26,7 @@ use std::time::Duration;
 use kube::ResourceExt;
 use nico_api::etcd_restore::{Mark, Part};
 use nico_api::{EtcdRestore, Machine, labels};
-use nico_runtime::clock;
+use nico_clock as clock;
 use nico_runtime::events::EventKind;
 
 use crate::environment::Environment;

@@ -151,12 +151,13 @@ fn addresses(facts: &Facts, declared: &Declared) -> Vec<Problem> {
         let lost = interface
             .addresses
             .iter()
-            .find(|it| !new.contains(&it.ip))?;
+            .find(|it| !new.contains(&it.addr()))?;
         Some(Problem::warning(
             Kind::Address,
             format!(
                 "the system does not declare the static address {} of {}",
-                lost.ip, interface.name
+                lost.addr(),
+                interface.name
             ),
             settings::addresses(interface).join(" "),
         ))

@@ -26,7 +26,7 @@ fn complete(facts: &Facts) -> Value {
         "opensDevices": false, "createsDevices": false, "mountsStore": false,
         "kernelVersion": "6.18.3", "hasStandardKernel": true,
         "kernelParameters": ["console=ttyS1 quiet", "panic=-1", "pcie_aspm=off"],
-        "addresses": Vec::from_iter(addresses.map(|it| format!("{}/{}", it.ip, it.prefix))),
+        "addresses": Vec::from_iter(addresses.map(|it| format!("{}/{}", it.addr(), it.prefix_len()))),
     })
 }
 

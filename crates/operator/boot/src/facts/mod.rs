@@ -6,7 +6,7 @@ mod storage;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use network::{Address, Interface, Route};
+pub use network::{Interface, Route};
 pub(crate) use storage::below;
 pub use storage::{Device, Driver, Layer, Mount, STORAGE_MODULES};
 

@@ -2,6 +2,8 @@
 
 use std::net::IpAddr;
 
+use ipnet::IpNet;
+
 /// A network card, or a bond, bridge or VLAN on top of one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Interface {
@@ -16,42 +18,29 @@ pub struct Interface {
     /// Whether it has an IPv4 address from DHCP.
     pub uses_dhcp: bool,
     /// The static addresses.
-    pub addresses: Vec<Address>,
+    pub addresses: Vec<IpNet>,
     /// The static routes through a gateway.
     pub routes: Vec<Route>,
-}
-
-/// An IP address with the length of its network prefix.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Address {
-    /// The address.
-    pub ip: IpAddr,
-    /// The number of bits in the prefix.
-    pub prefix: u8,
 }
 
 /// A route through a gateway.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Route {
     /// The destination network, or `None` for the default route.
-    pub destination: Option<Address>,
+    pub destination: Option<IpNet>,
     /// The gateway.
     pub via: IpAddr,
 }
 
-impl Address {
-    fn parse(text: &str) -> Option<Self> {
-        let (ip, prefix) = text.split_once('/').unwrap_or((text, ""));
-        let ip: IpAddr = ip.parse().ok()?;
-        let prefix = prefix
-            .parse()
-            .unwrap_or(if ip.is_ipv4() { 32 } else { 128 });
-        Some(Self { ip, prefix })
-    }
+/// Parses a network, or a single address.
+fn network(text: &str) -> Option<IpNet> {
+    text.parse()
+        .or_else(|_| text.parse::<IpAddr>().map(IpNet::from))
+        .ok()
+}
 
-    fn is_single(self) -> bool {
-        self.prefix == if self.ip.is_ipv4() { 32 } else { 128 }
-    }
+fn is_single(network: &IpNet) -> bool {
+    network.prefix_len() == network.max_prefix_len()
 }
 
 /// Returns the word that follows `key` in a line of `ip`.
@@ -81,20 +70,20 @@ impl Interface {
                 || line
                     .split_whitespace()
                     .any(|it| ["dynamic", "temporary", "mngtmpaddr"].contains(&it));
-            all.extend(Address::parse(text).map(|it| (it, is_dynamic)));
+            all.extend(network(text).map(|it| (it, is_dynamic)));
         }
         self.uses_dhcp = all
             .iter()
-            .any(|(it, is_dynamic)| *is_dynamic && it.ip.is_ipv4());
+            .any(|(it, is_dynamic)| *is_dynamic && it.addr().is_ipv4());
         // kube-vip and keepalived add the cluster's virtual address as a single address beside the host's own.
-        let is_virtual = |address: &Address| {
+        let is_virtual = |address: &IpNet| {
             let mut family = all
                 .iter()
-                .filter(|(it, _)| it.ip.is_ipv4() == address.ip.is_ipv4());
-            address.is_single()
+                .filter(|(it, _)| it.addr().is_ipv4() == address.addr().is_ipv4());
+            is_single(address)
                 && (family
                     .clone()
-                    .any(|(it, is_dynamic)| *is_dynamic || !it.is_single())
+                    .any(|(it, is_dynamic)| *is_dynamic || !is_single(it))
                     || family.next().is_some_and(|(first, _)| first != address))
         };
         let fixed = all
@@ -106,14 +95,14 @@ impl Interface {
             let (Some(via), None | Some("static" | "boot")) = (via, after(line, "proto")) else {
                 continue;
             };
-            let destination = line.split_whitespace().next().and_then(Address::parse);
+            let destination = line.split_whitespace().next().and_then(network);
             // Flannel's host-gw backend adds its routes without a protocol, whereas NixOS marks its own as static.
             let is_configured = destination.is_none() || after(line, "proto").is_some();
             if is_configured
                 && self
                     .addresses
                     .iter()
-                    .any(|it| it.ip.is_ipv4() == via.is_ipv4())
+                    .any(|it| it.addr().is_ipv4() == via.is_ipv4())
             {
                 self.routes.push(Route { destination, via });
             }

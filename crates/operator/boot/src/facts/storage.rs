@@ -118,7 +118,7 @@ impl Facts {
     }
 
     /// Returns a path for a device that stays the same if the kernel numbers the disks differently.
-    pub fn stable_path(&self, name: &str) -> String {
+    pub(crate) fn stable_path(&self, name: &str) -> String {
         let kinds = ["by-uuid", "by-partuuid", "by-id"];
         let link = kinds.iter().find_map(|kind| self.link(name, kind));
         link.map_or_else(|| format!("/dev/{name}"), str::to_owned)
@@ -132,7 +132,7 @@ impl Facts {
     }
 
     /// Returns the kernel name of the block device of a mount.
-    pub fn device_of(&self, mount: &Mount) -> Option<&str> {
+    pub(crate) fn device_of(&self, mount: &Mount) -> Option<&str> {
         let mut devices = self.devices.iter();
         let by_number = devices.find(|(_, it)| it.number == mount.number);
         by_number

@@ -66,7 +66,7 @@ impl Contents {
     }
 
     /// Replaces the validity period, for tests.
-    pub fn with_validity(self, validity: Option<Validity>) -> Self {
+    pub(crate) fn with_validity(self, validity: Option<Validity>) -> Self {
         Self { validity, ..self }
     }
 

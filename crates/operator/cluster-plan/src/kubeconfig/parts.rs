@@ -4,6 +4,8 @@
 //! name an exec plugin, which would run on the host of whoever uses the kubeconfig.
 
 use kube::config::{AuthInfo, Cluster, Context};
+use nico_api::names::host_of;
+use url::Url;
 
 /// The reason why a text is not a usable kubeconfig.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -153,27 +155,9 @@ fn self_contained(user: &AuthInfo) -> Result<AuthInfo, DocumentError> {
 }
 
 pub(super) fn host_and_port(server: &str) -> Result<(String, u16), DocumentError> {
-    let invalid = || DocumentError::Server(server.to_owned());
-    let rest = server.strip_prefix("https://").ok_or_else(invalid)?;
-    let authority = rest.split('/').next().unwrap_or_default();
-    let (host, port) = match authority.strip_prefix('[') {
-        Some(rest) => {
-            let (host, port) = rest.split_once(']').ok_or_else(invalid)?;
-            (host, port.strip_prefix(':'))
-        }
-        None => match authority.split_once(':') {
-            Some((host, port)) => (host, Some(port)),
-            None => (authority, None),
-        },
-    };
-    let port = match port {
-        Some(port) => port.parse().map_err(|_| invalid())?,
-        None => 443,
-    };
-    if host.is_empty() {
-        return Err(invalid());
-    }
-    Ok((host.to_owned(), port))
+    let url = Url::parse(server).ok().filter(|it| it.scheme() == "https");
+    let url = url.ok_or_else(|| DocumentError::Server(server.to_owned()))?;
+    Ok((host_of(&url).to_owned(), url.port().unwrap_or(443)))
 }
 
 /// Describes a syntax error by its location only. The parser's own message quotes lines of the file,

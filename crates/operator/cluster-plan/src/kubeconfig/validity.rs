@@ -15,7 +15,7 @@ pub struct Validity {
 
 impl Validity {
     /// The validity of the first certificate in base64-encoded PEM; `None` if there is no certificate.
-    pub fn of_certificate(encoded: &str) -> Option<Self> {
+    pub(crate) fn of_certificate(encoded: &str) -> Option<Self> {
         let pem = STANDARD.decode(encoded.trim()).ok()?;
         let (_, pem) = x509_parser::pem::parse_x509_pem(&pem).ok()?;
         let certificate = pem.parse_x509().ok()?;
@@ -27,7 +27,7 @@ impl Validity {
     }
 
     /// Whether less than a quarter of the certificate's lifetime is left.
-    pub fn is_expiring(&self, now: Timestamp) -> bool {
+    pub(crate) fn is_expiring(&self, now: Timestamp) -> bool {
         let lifetime = self.until.as_second().saturating_sub(self.from.as_second());
         let rest = self.until.as_second().saturating_sub(now.as_second());
         rest.saturating_mul(4) < lifetime

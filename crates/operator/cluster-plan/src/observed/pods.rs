@@ -120,7 +120,7 @@ impl Pods {
     }
 
     /// The workload of a Pod, if it was read.
-    pub fn workload_of(&self, pod: &Resident) -> Option<&Replicas> {
+    pub(crate) fn workload_of(&self, pod: &Resident) -> Option<&Replicas> {
         self.workloads.get(&pod.owner.as_ref()?.controller.uid)
     }
 

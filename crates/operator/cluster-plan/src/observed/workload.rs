@@ -5,12 +5,10 @@ use std::sync::Arc;
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::machine::NodeSettings;
+use nico_api::node_change::Drain;
+use nico_drain::DrainedPod;
 
 use crate::contact::{RECOVERY_GRACE_PERIOD, UNREACHABLE_TIMEOUT};
-
-pub use nico_api::node_change::Drain;
-
-use super::DrainedPod;
 
 /// The state of the workload cluster, as its API server reports it.
 #[derive(Clone, Debug, PartialEq)]
@@ -37,7 +35,7 @@ pub enum Workload {
 }
 
 /// The start of the message about a cluster whose outage has just ended.
-pub const RECOVERED: &str = "the workload cluster became reachable again";
+pub(crate) const RECOVERED: &str = "the workload cluster became reachable again";
 
 impl Node {
     /// Whether the Node has the taint of a machine that is off.
@@ -60,7 +58,7 @@ impl Workload {
 
     /// The reason why the state of the workload cluster is unknown or may be stale. `None` if the
     /// state is reliable, and also while there is no kubeconfig.
-    pub fn uncertainty(&self, now: Timestamp) -> Option<String> {
+    pub(crate) fn uncertainty(&self, now: Timestamp) -> Option<String> {
         match self {
             Self::NotQueried => None,
             Self::Unreachable { message, .. } => Some(message.clone()),
@@ -90,7 +88,7 @@ impl Workload {
     }
 
     /// Whether the cluster has been unreachable for so long that its state is unknown.
-    pub fn is_long_unreachable(&self, now: Timestamp) -> bool {
+    pub(crate) fn is_long_unreachable(&self, now: Timestamp) -> bool {
         match self {
             Self::NotQueried | Self::Reachable(_) => false,
             Self::Unreachable { since, .. } => now.duration_since(*since) >= UNREACHABLE_TIMEOUT,
@@ -257,4 +255,21 @@ pub struct Node {
     pub is_deleted: bool,
     /// The drain that this controller started, if any.
     pub drain: Option<Drain>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixtures::{at, reachable};
+
+    #[test]
+    fn the_state_is_uncertain_for_a_while_after_the_clock_was_set() {
+        let mut workload = reachable(vec![]);
+        assert_eq!(workload.uncertainty(at(1001)), None);
+        if let Workload::Reachable(view) = &mut workload {
+            view.clock_jumped_at = Some(at(1000));
+        }
+        assert!(workload.uncertainty(at(1001)).unwrap().contains("clock"));
+        assert_eq!(workload.uncertainty(at(2000)), None);
+    }
 }

@@ -4,9 +4,7 @@ pub use super::desired::{
     adoption, attempt, cluster_init, configuration, installation, renewal, restart, rollback,
     selection,
 };
-pub use super::known::{
-    disruptive_operation, drift, etcd, host, inventory, join, readiness, topology,
-};
+pub use super::known::{drift, etcd, host, inventory, join, readiness, topology};
 pub use super::permitted::window;
 pub use super::reported::forecast;
 pub use super::reported::status;

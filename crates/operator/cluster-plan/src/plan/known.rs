@@ -11,7 +11,7 @@
 pub(crate) mod baseline;
 pub(crate) mod certificates;
 pub(crate) mod disk;
-pub mod disruptive_operation;
+pub(crate) mod disruptive_operation;
 pub mod drift;
 pub mod etcd;
 pub(crate) mod evidence;

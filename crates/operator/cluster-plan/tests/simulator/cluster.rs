@@ -7,10 +7,12 @@ use std::sync::Arc;
 use kube::ResourceExt;
 use nico_api::machine::NodeSettings;
 use nico_api::names::MachineName;
+use nico_api::node_change::Drain;
 use nico_api::{EtcdBackup, KubernetesCluster, Machine, NixosConfiguration};
-use nico_cluster_plan::observed::{Drain, DrainedPod, KubeconfigState, Node, OtherCluster};
+use nico_cluster_plan::observed::{KubeconfigState, Node, OtherCluster};
 use nico_cluster_plan::plan::rollback;
 use nico_cluster_plan::role::Role;
+use nico_drain::DrainedPod;
 use serde_json::json;
 
 use crate::commits;

@@ -9,12 +9,12 @@ use kube::ResourceExt;
 use nico_api::kubernetes_cluster::KubernetesClusterStatus;
 use nico_api::names::{CommitId, MachineName};
 use nico_api::nixos_configuration::Trial;
-use nico_api::node_change::NodeChange;
+use nico_api::node_change::{Drain, NodeChange};
 use nico_api::{MachineOperation, NixosConfiguration, labels};
 use nico_cluster_plan::action::Action;
 use nico_cluster_plan::contact::Contact;
 use nico_cluster_plan::leases::Leases;
-use nico_cluster_plan::observed::{Drain, KubeconfigState, Node};
+use nico_cluster_plan::observed::{KubeconfigState, Node};
 use nico_cluster_plan::plan::{self, Intervals};
 use nico_cluster_plan::role::Role;
 

@@ -10,11 +10,10 @@ use kube::ResourceExt;
 use nico_api::comparison::{Request, Verdict};
 use nico_api::labels::RECONCILE_AT;
 use nico_api::names::CommitId;
-use nico_runtime::clock;
+use nico_clock as clock;
+use nico_cluster_plan::observed::{Comparison, Observed};
+use nico_cluster_plan::plan::queries;
 use tokio_util::task::AbortOnDropHandle;
-
-use crate::observed::{Comparison, Observed};
-use crate::plan::queries;
 
 /// The time for which a cluster with `ignoredPaths` waits for the result, unless a change is going on. A commit to its manifests
 /// is then recognized before they take effect.

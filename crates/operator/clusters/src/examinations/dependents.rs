@@ -6,12 +6,12 @@ use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
-use nico_runtime::clock;
+use nico_clock as clock;
+use nico_cluster_plan::observed::components::{Component, Kind, ON_OTHER_NODES, State};
+use nico_cluster_plan::plan::queries::Dependents;
+use nico_cluster_plan::role::Role;
 
 use super::{pods, test_result};
-use crate::observed::components::{Component, Kind, ON_OTHER_NODES, State};
-use crate::plan::queries::Dependents;
-use crate::role::Role;
 
 /// The Lease of each worker when it was first seen after the change.
 #[derive(Default)]
@@ -146,7 +146,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::observed::Node;
+    use nico_cluster_plan::observed::Node;
 
     fn workers(lease: i64) -> Dependents {
         let node = |name: &str| Node {

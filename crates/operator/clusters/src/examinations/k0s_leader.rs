@@ -10,12 +10,12 @@ use std::time::{Duration, Instant};
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use kube::api::{Patch, PatchParams};
 use kube::{Api, Client};
-use nico_runtime::clock;
+use nico_clock as clock;
+use nico_cluster_plan::observed::components::Component;
+use nico_cluster_plan::plan::queries::Dependents;
 use serde_json::json;
 
 use super::test_result;
-use crate::observed::components::Component;
-use crate::plan::queries::Dependents;
 
 /// k0s applies its manifests a second after it has begun to lead, and writes that of CoreDNS every ten.
 const APPLY_TIME: Duration = Duration::from_secs(12);

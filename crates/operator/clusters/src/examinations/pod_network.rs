@@ -3,11 +3,11 @@
 use std::net::{IpAddr, SocketAddr};
 
 use nico_api::names::MachineName;
+use nico_cluster_plan::plan::queries::Subject;
 use nico_runtime::causes::chain;
 
 use super::Sources;
 use crate::kubeconfig::Script;
-use crate::plan::queries::Subject;
 
 const FUNCTIONS: &str = include_str!("pod_network.sh");
 const DISCARD_PORT: u16 = 9;

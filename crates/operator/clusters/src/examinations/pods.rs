@@ -4,10 +4,9 @@ use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
-use nico_runtime::clock;
-
-use crate::observed::Node;
-use crate::observed::components::{Component, Kind, State};
+use nico_clock as clock;
+use nico_cluster_plan::observed::Node;
+use nico_cluster_plan::observed::components::{Component, Kind, State};
 
 pub(super) async fn read(client: &Client, node: &Node) -> Result<Vec<Component>, kube::Error> {
     let of_node = ListParams::default().fields(&format!("spec.nodeName={}", node.name));

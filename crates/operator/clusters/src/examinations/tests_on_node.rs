@@ -11,13 +11,13 @@ use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::api::{DeleteParams, ListParams, PostParams};
 use kube::{Api, Client, ResourceExt};
 use nico_api::labels::TEST_POD;
+use nico_cluster_plan::naming;
+use nico_cluster_plan::observed::components::{Component, POD_START};
+use nico_cluster_plan::plan::queries::Subject;
 use nico_runtime::causes::chain;
 use serde_json::json;
 
 use super::{Sources, limited, pod_network, test_result};
-use crate::naming;
-use crate::observed::components::{Component, POD_START};
-use crate::plan::queries::Subject;
 
 const NAMESPACE: &str = "kube-system";
 const PREFIX: &str = "nico-test-";

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use nico_api::Machine;
+use nico_cluster_plan::observed::components::{Component, Examination, Kind, State};
 use nico_runtime::causes::chain;
 
 use crate::kubeconfig::{Hosts, Script};
-use crate::observed::components::{Component, Examination, Kind, State};
 
 pub(super) async fn read(hosts: &dyn Hosts, machine: &Machine) -> Examination {
     let output = hosts.run(machine, Script(include_str!("units.sh"))).await;

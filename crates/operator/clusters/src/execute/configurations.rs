@@ -3,12 +3,12 @@
 use kube::ResourceExt;
 use kube::api::{Patch, PostParams};
 use nico_api::{NixosConfiguration, labels};
+use nico_cluster_plan::observed::ObjectVersion;
+use nico_cluster_plan::plan::configuration::owner;
 use nico_runtime::status;
 use serde_json::json;
 
-use crate::observed::ObjectVersion;
 use crate::ownership::is_owned_by;
-use crate::plan::configuration::owner;
 
 use super::requests::{delete, parameters, patch_if_exists};
 use super::{ExecuteError, Executor, failed_to};

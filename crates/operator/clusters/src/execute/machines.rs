@@ -5,10 +5,9 @@ use kube::api::Patch;
 use nico_api::names::MachineName;
 use nico_api::remediation::Record;
 use nico_api::{Machine, labels};
+use nico_cluster_plan::naming;
+use nico_cluster_plan::role::Role;
 use serde_json::{Value, json};
-
-use crate::naming;
-use crate::role::Role;
 
 use super::requests::{is_status, parameters};
 use super::{ExecuteError, Executor, failed_to};

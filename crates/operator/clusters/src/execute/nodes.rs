@@ -3,11 +3,11 @@
 use k8s_openapi::api::core::v1::Node;
 use kube::Api;
 use kube::api::Patch;
+use nico_cluster_plan::action::NodeEdit;
 use serde_json::json;
 
 use super::requests::{is_status, parameters};
 use super::{ExecuteError, Executor, failed_to};
-use crate::action::NodeEdit;
 
 /// The kubelet and several controllers write to a new Node at the same time.
 const ATTEMPTS: usize = 5;

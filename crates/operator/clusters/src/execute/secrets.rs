@@ -7,14 +7,16 @@ use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::ResourceExt;
 use nico_api::labels;
+use nico_cluster_plan::kubeconfig::Kubeconfig;
+use nico_cluster_plan::naming;
+use nico_cluster_plan::observed::ObjectVersion;
+use nico_cluster_plan::plan::configuration::{
+    BOOTSTRAP_TOKEN, JOIN_TOKEN, SSH_KEY, SSH_PUBLIC_KEY, owner,
+};
 use nico_distribution::Tokens;
 use rand::RngExt;
 use serde_json::json;
 
-use crate::kubeconfig::Kubeconfig;
-use crate::naming;
-use crate::observed::ObjectVersion;
-use crate::plan::configuration::{BOOTSTRAP_TOKEN, JOIN_TOKEN, SSH_KEY, SSH_PUBLIC_KEY, owner};
 use crate::secrets::{copy_of, for_machines};
 
 use super::requests::patch_if_exists;

@@ -1,18 +1,14 @@
 //! Chooses the `tls-server-name` against which an API server's certificate is verified.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use rustls::client::WebPkiServerVerifier;
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
-};
+use rustls::pki_types::{CertificateDer, ServerName};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use x509_parser::extensions::GeneralName;
@@ -72,10 +68,21 @@ pub(super) async fn server_name(
     let address = format!("{host}:{port}");
     let name = ServerName::try_from(host.to_owned())
         .map_err(|_| CertificateNameError::Host(host.to_owned()))?;
-    let verifier = Arc::new(NameRecorder::new(authority)?);
+    let roots = roots(authority).ok_or(CertificateNameError::Authority)?;
+    let seen = Arc::new(OnceLock::new());
+    let record = Arc::clone(&seen);
+    let config = nico_tls::client(move |shown| {
+        shown.check_issuer(&roots)?;
+        record.get_or_init(|| match shown.check_name() {
+            Ok(()) => NameMatch::Host,
+            Err(_) => NameMatch::OtherNames(names_in(shown.certificate)),
+        });
+        Ok(())
+    });
+    let connector = TlsConnector::from(Arc::new(config.with_no_client_auth()));
     let connecting = async {
         let stream = TcpStream::connect((host, port)).await?;
-        connector(verifier.clone()).connect(name, stream).await
+        connector.connect(name, stream).await
     };
     let connected = tokio::time::timeout(deadline, connecting)
         .await
@@ -85,7 +92,7 @@ pub(super) async fn server_name(
         })?;
     // A server that requires a client certificate aborts the handshake only after presenting its
     // own certificate, so a failed connection can still yield the name.
-    match (verifier.seen(), connected) {
+    match (seen.get().cloned(), connected) {
         (Some(NameMatch::Host), _) => Ok(None),
         (Some(NameMatch::OtherNames(names)), _) => preferred_name(names)
             .map(Some)
@@ -95,15 +102,15 @@ pub(super) async fn server_name(
     }
 }
 
-fn connector(verifier: Arc<NameRecorder>) -> TlsConnector {
-    let provider = Arc::new(nico_tls::provider());
-    let config = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .expect("ring supports the default protocol versions")
-        .dangerous()
-        .with_custom_certificate_verifier(verifier)
-        .with_no_client_auth();
-    TlsConnector::from(Arc::new(config))
+fn roots(authority: &str) -> Option<RootCertStore> {
+    let (pem, mut roots) = (
+        STANDARD.decode(authority.trim()).ok()?,
+        RootCertStore::empty(),
+    );
+    for certificate in CertificateDer::pem_slice_iter(&pem) {
+        roots.add(certificate.ok()?).ok()?;
+    }
+    (!roots.is_empty()).then_some(roots)
 }
 
 fn preferred_name(names: Vec<String>) -> Option<String> {
@@ -114,104 +121,10 @@ fn preferred_name(names: Vec<String>) -> Option<String> {
     stable.or_else(|| names.into_iter().find(|name| !name.contains('*')))
 }
 
-/// A verifier that checks everything except the host name, and records the certificate's names.
-#[derive(Debug)]
-struct NameRecorder {
-    verifier: Arc<WebPkiServerVerifier>,
-    seen: Mutex<Option<NameMatch>>,
-}
-
 #[derive(Clone, Debug)]
 enum NameMatch {
     Host,
     OtherNames(Vec<String>),
-}
-
-impl NameRecorder {
-    fn new(authority: &str) -> Result<Self, CertificateNameError> {
-        let invalid = || CertificateNameError::Authority;
-        let pem = STANDARD.decode(authority.trim()).map_err(|_| invalid())?;
-        let mut roots = RootCertStore::empty();
-        for certificate in CertificateDer::pem_slice_iter(&pem) {
-            roots
-                .add(certificate.map_err(|_| invalid())?)
-                .map_err(|_| invalid())?;
-        }
-        let provider = Arc::new(nico_tls::provider());
-        Ok(Self {
-            verifier: WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider)
-                .build()
-                .map_err(|_| invalid())?,
-            seen: Mutex::new(None),
-        })
-    }
-
-    fn seen(&self) -> Option<NameMatch> {
-        self.seen
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
-    }
-
-    fn remember(&self, seen: NameMatch) {
-        *self.seen.lock().unwrap_or_else(PoisonError::into_inner) = Some(seen);
-    }
-}
-
-impl ServerCertVerifier for NameRecorder {
-    fn verify_server_cert(
-        &self,
-        end_entity: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        server_name: &ServerName<'_>,
-        ocsp_response: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        let verified = self.verifier.verify_server_cert(
-            end_entity,
-            intermediates,
-            server_name,
-            ocsp_response,
-            now,
-        );
-        match verified {
-            Ok(verified) => {
-                self.remember(NameMatch::Host);
-                Ok(verified)
-            }
-            Err(rustls::Error::InvalidCertificate(
-                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) => {
-                self.remember(NameMatch::OtherNames(names_in(end_entity)));
-                Ok(ServerCertVerified::assertion())
-            }
-            Err(error) => Err(error),
-        }
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.verifier
-            .verify_tls12_signature(message, certificate, signature)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.verifier
-            .verify_tls13_signature(message, certificate, signature)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.verifier.supported_verify_schemes()
-    }
 }
 
 /// Returns the DNS names and IP addresses for which a certificate is valid.

@@ -57,7 +57,7 @@ impl Categorized for HostError {
 }
 
 /// Runs scripts over SSH, with the same credentials and host keys as the machine controllers.
-pub struct SshHosts {
+pub(crate) struct SshHosts {
     access: Access,
     deadlines: Deadlines,
     run_timeout: Duration,
@@ -65,7 +65,7 @@ pub struct SshHosts {
 
 impl SshHosts {
     /// Opens sessions with `access`.
-    pub fn new(access: Access) -> Self {
+    pub(crate) fn new(access: Access) -> Self {
         Self {
             access,
             deadlines: Deadlines {

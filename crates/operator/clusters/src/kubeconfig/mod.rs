@@ -5,10 +5,13 @@
 //! - [`retrieval`]: finds and verifies the kubeconfig
 //! - [`certificate`]: chooses the TLS server name
 
+use nico_cluster_plan::kubeconfig::{DocumentError, Found, Kubeconfig};
+
 mod certificate;
 mod hosts;
 mod retrieval;
 
-pub use hosts::{HostError, Hosts, Script, SshHosts};
-pub use nico_cluster_plan::kubeconfig::{Contents, DocumentError, Found, Kubeconfig, Validity};
-pub use retrieval::{ConnectError, RetrievalError, connect, retrieve, retrieve_best};
+pub(crate) use hosts::SshHosts;
+pub use hosts::{HostError, Hosts, Script};
+pub(crate) use retrieval::retrieve_best;
+pub use retrieval::{ConnectError, RetrievalError, connect, retrieve};

@@ -147,7 +147,7 @@ pub async fn retrieve(
 ///
 /// # Errors
 /// See [`retrieve`].
-pub async fn retrieve_best(
+pub(crate) async fn retrieve_best(
     hosts: &dyn Hosts,
     cluster_name: &str,
     endpoint: Option<&Endpoint>,

@@ -17,6 +17,8 @@ use kube::core::DeserializeGuard;
 use kube::runtime::reflector::Store;
 use nico_api::KubernetesCluster;
 use nico_api::kubernetes_cluster::KubernetesClusterStatus;
+use nico_cluster_plan::action::Action;
+use nico_cluster_plan::role::Role;
 use nico_runtime::unreadable::ValidationErrors;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
@@ -25,8 +27,6 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 
-use crate::action::Action;
-use crate::role::Role;
 use crate::transitions::{Outcome, RolloutResult};
 
 use gauges::Clusters;

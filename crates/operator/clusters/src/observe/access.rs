@@ -6,13 +6,14 @@ use kube::ResourceExt;
 use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason;
 use nico_api::{Machine, labels};
+use nico_cluster_plan::kubeconfig::Contents;
+use nico_cluster_plan::observed::{KubeconfigState, Observed, Problem, Published};
+use nico_cluster_plan::plan::queries;
 use nico_runtime::causes::chain;
 use nico_runtime::kubeconfig::{CheckedKubeconfig, Refusal};
 
-use crate::kubeconfig::{self, Contents};
-use crate::observed::{KubeconfigState, Observed, Problem, Published};
+use crate::kubeconfig;
 use crate::ownership::Ownership;
-use crate::plan::queries;
 use crate::workload::KubeconfigCheck;
 
 use super::Observer;
@@ -42,7 +43,7 @@ impl Observer {
         if let Some(query) = query {
             let machines = with_objects(observed, &query.machines);
             let endpoint = observed.cluster.spec.control_plane_endpoint.as_ref();
-            let is_best = |found: &kubeconfig::Kubeconfig| {
+            let is_best = |found: &nico_cluster_plan::kubeconfig::Kubeconfig| {
                 query.is_satisfied_by(&published, found.contents())
             };
             let name = observed.name();

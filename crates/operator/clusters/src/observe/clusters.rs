@@ -7,10 +7,9 @@ use kube::api::ListParams;
 use kube::core::DeserializeGuard;
 use kube::{Api, Resource, ResourceExt};
 use nico_api::KubernetesCluster;
+use nico_cluster_plan::observed::{Observed, OtherCluster};
+use nico_cluster_plan::plan::promotion;
 use nico_runtime::deletion;
-
-use crate::observed::{Observed, OtherCluster};
-use crate::plan::promotion;
 
 use super::{ObserveError, Observer, reading};
 

@@ -7,8 +7,7 @@ use kube::core::DeserializeGuard;
 use kube::{Api, Resource, ResourceExt};
 use nico_api::names::MachineName;
 use nico_api::{KubernetesCluster, Machine};
-
-use crate::observed::claimant_uid;
+use nico_cluster_plan::observed::claimant_uid;
 
 use super::{ObserveError, Observer, reading};
 

@@ -9,10 +9,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use kube::api::ListParams;
 use kube::{Api, Resource, ResourceExt};
 use nico_api::{KubernetesCluster, labels};
+use nico_cluster_plan::action::Action;
+use nico_cluster_plan::naming;
 
 use super::{ObserveError, Observer, reading};
-use crate::action::Action;
-use crate::naming;
 use crate::triggers::{self, GuardedConfiguration, GuardedMachine};
 
 /// The objects that have a cluster's label.

@@ -9,13 +9,13 @@ use kube::core::PartialObjectMeta;
 use kube::{Api, ResourceExt};
 use nico_api::reason::ClusterReason;
 use nico_api::{KubernetesCluster, Machine, labels};
+use nico_cluster_plan::naming;
+use nico_cluster_plan::observed::{OwnedSecret, Problem, claimant_uid};
+use nico_cluster_plan::plan::configuration::JOIN_TOKEN;
 use nico_cluster_plan::secrets::{RESTORED_TOKEN, SecretCopy, Secrets, login_of};
 use nico_distribution::TokenId;
 
-use crate::naming;
-use crate::observed::{OwnedSecret, Problem, claimant_uid};
 use crate::ownership::Ownership;
-use crate::plan::configuration::JOIN_TOKEN;
 use crate::secrets::copy_of;
 
 use super::{ObserveError, reading};

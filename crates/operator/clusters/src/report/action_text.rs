@@ -5,13 +5,12 @@ use kube::ResourceExt;
 use nico_api::names::MachineName;
 use nico_api::node_change::NodeChange;
 use nico_api::{NixosConfiguration, NixosConfigurationSpec};
-
-use crate::action::{Action, Description, NodeRemoval};
-use crate::observed::Observed;
-use crate::plan::configuration::references_secret_directly;
-use crate::plan::rollout::{Move, State};
-use crate::plan::{Assessment, drift};
-use crate::role::Role;
+use nico_cluster_plan::action::{Action, Description, NodeRemoval};
+use nico_cluster_plan::observed::Observed;
+use nico_cluster_plan::plan::configuration::references_secret_directly;
+use nico_cluster_plan::plan::rollout::{Move, State};
+use nico_cluster_plan::plan::{Assessment, drift};
+use nico_cluster_plan::role::Role;
 
 use super::plan_report::{OrderReport, StepReport};
 use super::text::short;

@@ -39,7 +39,7 @@ pub fn caveats(last: &LastBackup) -> impl Iterator<Item = &'static str> {
 /// Sorts backups from the newest to the oldest.
 pub fn sort(backups: &mut [EtcdBackup]) {
     // The clock of a client may be behind that of the operator.
-    let now = nico_runtime::clock::now() + std::time::Duration::from_mins(15);
+    let now = nico_clock::now() + std::time::Duration::from_mins(15);
     backups.sort_by_key(|it| it.rank(now));
 }
 

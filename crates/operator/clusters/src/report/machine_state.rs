@@ -2,21 +2,21 @@
 //! I/O.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
-use nico_api::kubernetes_cluster::Phase;
 use nico_api::kubernetes_cluster::conditions::NODES_HEALTHY;
-use nico_api::kubernetes_cluster::{BlockerStatus, Change, KubernetesClusterStatus, NodeProblem};
+use nico_api::kubernetes_cluster::{
+    BlockerStatus, Change, KubernetesClusterStatus, NodeProblem, Phase,
+};
 use nico_api::machine::conditions::REACHABLE;
 use nico_api::nixos_configuration::conditions::READY;
 use nico_api::node_change::NodeChange;
 use nico_api::reason::BlockerReason::JoinFailed;
 use nico_api::reason::ClusterReason;
 use nico_api::{Machine, NixosConfiguration, condition};
+use nico_cluster_plan::plan::drift;
+use nico_cluster_plan::plan::readiness::{ConfigurationState, configuration_state};
 use nico_terminal::tree::Tone;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-use crate::plan::drift;
-use crate::plan::readiness::{ConfigurationState, configuration_state};
 
 /// The state of a machine in its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
@@ -240,7 +240,7 @@ fn state_of(inputs: &MachineInputs<'_>) -> (MachineState, Option<Time>) {
 
 /// Whether the workload cluster is unreachable, or has only just become reachable again. The status
 /// of its Nodes is then unknown.
-pub fn is_unreachable(cluster: &KubernetesClusterStatus) -> bool {
+pub(crate) fn is_unreachable(cluster: &KubernetesClusterStatus) -> bool {
     condition::find(&cluster.conditions, NODES_HEALTHY).is_some_and(|nodes| {
         nodes.status == "Unknown" && nodes.reason == ClusterReason::ClusterUnreachable.as_str()
     })
@@ -281,7 +281,7 @@ fn failure_of(inputs: &MachineInputs<'_>) -> Option<String> {
 }
 
 /// Returns a configuration's `Ready` condition, if the status describes the current generation.
-pub fn ready_condition(configuration: &NixosConfiguration) -> Option<&Condition> {
+pub(crate) fn ready_condition(configuration: &NixosConfiguration) -> Option<&Condition> {
     let status = configuration.status.as_ref()?;
     condition::find(&status.conditions, READY)
         .filter(|_| status.observed_generation == configuration.metadata.generation)

@@ -7,16 +7,16 @@ use kube::{Resource, ResourceExt};
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, Plane, PlaneStatus};
 use nico_api::reason::ConfigurationReason;
 use nico_api::{KubernetesCluster, Machine, NixosConfiguration, labels};
+use nico_cluster_plan::naming;
+use nico_cluster_plan::plan::attempt;
+use nico_cluster_plan::role::Role;
 use nico_terminal::text::printable;
 
 use super::activity;
 use super::machine_state::{self, MachineInputs};
 use super::snapshot::Snapshot;
 use super::status::{ConfigurationReport, MachineReport, PlaneReport};
-use crate::naming;
 use crate::ownership::is_owned_by;
-use crate::plan::attempt;
-use crate::role::Role;
 
 /// The inputs of one cluster's report.
 pub(super) struct ClusterInputs<'a> {

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use kube::ResourceExt;
+use nico_cluster_plan::observed::Observed;
+use nico_cluster_plan::plan::Assessment;
 use nico_terminal::text::printable;
-
-use crate::observed::Observed;
-use crate::plan::Assessment;
 
 const MAX_NAMES: usize = 10;
 

@@ -5,11 +5,10 @@ mod build;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use nico_api::explanation::Explanation;
 use nico_api::kubernetes_cluster::{BlockerStatus, Revision, RolloutOrder};
+use nico_cluster_plan::plan::rollout::Order;
 use nico_terminal::tree::Tone;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-use crate::plan::rollout::Order;
 
 pub use build::of;
 

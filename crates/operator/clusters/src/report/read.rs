@@ -12,6 +12,11 @@ use kube::runtime::watcher::Event;
 use kube::{Api, Client, Resource, ResourceExt};
 use nico_api::reason::ClusterReason;
 use nico_api::{KubernetesCluster, Machine, NixosConfiguration, labels};
+use nico_cluster_plan::naming;
+use nico_cluster_plan::observed::{
+    KubeconfigState, Observed, OwnedSecret, Problem, Source, Workload,
+};
+use nico_cluster_plan::plan::configuration::uses_bootstrap_token;
 use nico_cluster_plan::secrets::Secrets;
 use nico_terminal::text::printable;
 use serde::de::DeserializeOwned;
@@ -20,10 +25,7 @@ use crate::evaluations::Evaluations;
 use crate::examinations::Examinations;
 use crate::failing_request::cause_of;
 use crate::inspections::Inspections;
-use crate::naming;
 use crate::observe::{LastReads, ObserveError, Observer, reading};
-use crate::observed::{KubeconfigState, Observed, OwnedSecret, Problem, Source, Workload};
-use crate::plan::configuration::uses_bootstrap_token;
 use crate::settings::Settings;
 use crate::source::Sources;
 use crate::workload::{Workloads, residents};
@@ -137,8 +139,8 @@ pub async fn without_secrets(
         pod_tests: BTreeMap::new(),
         backups: vec![],
         restore: None,
-        comparison: crate::observed::Comparison::Unavailable,
-        evaluation: crate::observed::FlakeEvaluation::Passed,
+        comparison: nico_cluster_plan::observed::Comparison::Unavailable,
+        evaluation: nico_cluster_plan::observed::FlakeEvaluation::Passed,
         operations: vec![],
     })
 }

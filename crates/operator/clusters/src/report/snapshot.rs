@@ -238,7 +238,7 @@ impl Snapshot {
     /// Returns a warning with advice if no operator is active. Returns `None` if an operator is
     /// active, or if the Leases cannot be read. A server that cannot store changes cannot renew the
     /// Lease either, and its own message names the cause.
-    pub fn operator_absence(&self, now: Timestamp) -> Option<String> {
+    pub(crate) fn operator_absence(&self, now: Timestamp) -> Option<String> {
         if self.server.failure.is_some() {
             return None;
         }

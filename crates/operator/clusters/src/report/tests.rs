@@ -7,12 +7,14 @@ use nico_api::explanation::Explanation;
 use nico_api::labels::POWER_REVOKED;
 use nico_api::machine::PowerState;
 use nico_api::names::MachineName;
+use nico_api::node_change::Drain;
+use nico_cluster_plan::observed::{KubeconfigState, Node, Problem, Source, View, Workload};
+use nico_cluster_plan::plan::Intervals;
+use nico_drain::DrainedPod;
 use nico_terminal::tree::Line;
 use serde_json::{from_value, json};
 
 use crate::fixtures::{World, at, name, named, reachable};
-use crate::observed::{Drain, DrainedPod, KubeconfigState, Node, Problem, Source, View, Workload};
-use crate::plan::Intervals;
 use crate::report::machine_state::MachineState;
 use crate::report::plan_report::{self, PlanReport, PlanState};
 use crate::report::snapshot::{Known, Snapshot};
@@ -99,7 +101,7 @@ fn draining(held_by: Option<&str>) -> World {
         .actions
         .iter()
         .find_map(|action| match action {
-            crate::action::Action::DrainNode { attempt, .. } => Some(attempt.clone()),
+            nico_cluster_plan::action::Action::DrainNode { attempt, .. } => Some(attempt.clone()),
             _ => None,
         })
         .unwrap();

@@ -12,9 +12,9 @@ use nico_terminal::tree::{Line, Span, Tone, list};
 
 use super::status::ClusterReport;
 
-pub use crate::naming::short;
 pub use explanation::{MAX_NOTICES, tone as notice_tone};
 pub use inventory::of_inventory;
+pub use nico_cluster_plan::naming::short;
 pub use plan::of_plan;
 pub use status::of_status;
 

@@ -2,10 +2,9 @@
 
 use nico_api::machine_operation::OperationType;
 use nico_api::node_change::NodeChange;
+use nico_cluster_plan::action::{Action, NodeRemoval};
+use nico_cluster_plan::observed::{Observed, Workload};
 use nico_runtime::events::{Event, EventKind};
-
-use crate::action::{Action, NodeRemoval};
-use crate::observed::{Observed, Workload};
 
 use super::warning;
 
@@ -24,7 +23,7 @@ pub(crate) fn of_eviction(observed: &Observed, uid: &str) -> Option<Event> {
 }
 
 /// Returns the Event for a performed action, or `None` if the action is not worth reporting.
-pub fn of_action(action: &Action) -> Option<Event> {
+pub(crate) fn of_action(action: &Action) -> Option<Event> {
     let normal = |reason, action, note: String| {
         Some(Event {
             kind: EventKind::Normal,

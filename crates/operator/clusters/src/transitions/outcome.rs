@@ -7,7 +7,7 @@ use nico_api::reason::ClusterReason;
 
 /// The outcome of a rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub(crate) enum Outcome {
     /// Every node runs the target revision.
     Finished,
     /// The rollout stopped because a node failed.
@@ -20,7 +20,7 @@ pub enum Outcome {
 
 /// The result of a rollout that is no longer in progress.
 #[derive(Clone, Debug, PartialEq)]
-pub struct RolloutResult {
+pub(crate) struct RolloutResult {
     /// The outcome of the rollout.
     pub outcome: Outcome,
     /// Duration in seconds, if the rollout finished.
@@ -29,7 +29,7 @@ pub struct RolloutResult {
 
 impl Outcome {
     /// Every outcome.
-    pub const ALL: &'static [Self] = &[
+    pub(crate) const ALL: &'static [Self] = &[
         Self::Finished,
         Self::Failed,
         Self::Refused,
@@ -37,7 +37,7 @@ impl Outcome {
     ];
 
     /// Returns the value of the metric label `outcome`.
-    pub const fn as_str(self) -> &'static str {
+    pub(crate) const fn as_str(self) -> &'static str {
         match self {
             Self::Finished => "finished",
             Self::Failed => "failed",
@@ -48,7 +48,7 @@ impl Outcome {
 }
 
 /// Returns the result of the rollout that stopped with this status change, if any.
-pub fn rollout_result(
+pub(crate) fn rollout_result(
     before: &KubernetesClusterStatus,
     after: &KubernetesClusterStatus,
     now: Timestamp,

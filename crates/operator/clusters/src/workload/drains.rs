@@ -9,11 +9,11 @@ use kube::api::ListParams;
 use kube::core::{Selector, SelectorExt};
 use kube::{Api, Client, ResourceExt};
 use nico_api::kubernetes_cluster::PodSelection;
+use nico_cluster_plan::observed::View;
+use nico_cluster_plan::observed::pods::Resident;
 
 use super::{Query, list_if_served, residents};
 use crate::examinations::is_test_pod;
-use crate::observed::View;
-use crate::observed::pods::Resident;
 
 /// Adds the state of the Nodes' drains to `view`, and that of the workloads which drains have disturbed.
 pub(super) async fn read(

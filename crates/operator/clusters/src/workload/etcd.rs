@@ -7,9 +7,8 @@ use k8s_openapi::api::core::v1::{Node, Pod};
 use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
+use nico_cluster_plan::observed::{Etcd, EtcdMember};
 use nico_drain::pods::is_ready;
-
-use crate::observed::{Etcd, EtcdMember};
 
 use super::k0s;
 use super::view::{condition, is_up};

@@ -9,10 +9,10 @@ use k8s_openapi::api::core::v1::{ContainerStatus, Event, Pod};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
+use nico_cluster_plan::observed::{Node, StartingPod};
 use nico_drain::pods::is_ready;
 
 use crate::examinations::SANDBOX_FAILURES;
-use crate::observed::{Node, StartingPod};
 
 /// The time that a controller has to replace a Pod that has left a Node.
 const REPLACEMENT_TIMEOUT: SignedDuration = SignedDuration::from_secs(10);

@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::{
     PersistentVolumeSpec, Pod, Toleration,
 };
 use kube::ResourceExt;
-use nico_objects::quantity;
+use nico_objects::{quantity, selectors};
 
 use super::drains::claims_of;
 use super::view::is_up;
@@ -93,16 +93,11 @@ fn tolerates(pod: &Pod, key: &str, value: Option<&str>, effect: &str) -> bool {
 
 pub(super) fn selects(term: &NodeSelectorTerm, node: &Node) -> bool {
     let meets = |requirement: &NodeSelectorRequirement, value: Option<&String>| {
-        let mut values = requirement.values.iter().flatten();
-        let number = |text: Option<&String>| text?.parse::<i64>().ok();
-        match requirement.operator.as_str() {
-            "In" => values.any(|it| Some(it) == value),
-            "NotIn" => values.all(|it| Some(it) != value),
-            "DoesNotExist" => value.is_none(),
-            "Gt" => (number(value).zip(number(values.next()))).is_some_and(|(own, it)| own > it),
-            "Lt" => (number(value).zip(number(values.next()))).is_some_and(|(own, it)| own < it),
-            _ => value.is_some(),
-        }
+        selectors::holds(
+            &requirement.operator,
+            requirement.values.iter().flatten(),
+            value.map(String::as_str),
+        )
     };
     let (mut labels, mut fields) = (
         term.match_expressions.iter().flatten(),

@@ -5,14 +5,15 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use kube::Client;
+use nico_clock as clock;
+use nico_cluster_plan::observed::Observed;
+use nico_cluster_plan::role::Role;
 use nico_runtime::causes::chain;
-use nico_runtime::{clock, removed_apis};
+use nico_runtime::removed_apis;
 use tokio::time::timeout;
 
 use super::{QUERY_TIMEOUT, Workloads, server_of, url_of};
 use crate::kubeconfig;
-use crate::observed::Observed;
-use crate::role::Role;
 
 /// The metrics of an API server have megabytes.
 const TIMEOUT: Duration = Duration::from_secs(20);

@@ -11,11 +11,11 @@ use kube::core::{GroupVersion, Selector};
 use kube::{Api, Client, ResourceExt, discovery};
 use nico_api::duration::has_elapsed;
 use nico_api::kubernetes_cluster::PodController;
+use nico_cluster_plan::observed::pods::{Owner, Replica, ReplicaState, Replicas};
 use nico_drain::pods::is_ready;
 use nico_terminal::text::{abridge, printable};
 
 use super::drains::claims_of;
-use crate::observed::pods::{Owner, Replica, ReplicaState, Replicas};
 
 /// The time for which a container has to run after a restart. One without a probe is ready between its crashes.
 const STEADY: Duration = Duration::from_secs(30);

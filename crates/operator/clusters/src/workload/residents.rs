@@ -13,14 +13,14 @@ use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
 use nico_api::duration::has_elapsed;
 use nico_api::kubernetes_cluster::DisturbedWorkload;
+use nico_api::node_change::Drain;
+use nico_cluster_plan::observed::pods::{Pods, Replicas, Resident};
 use nico_drain::pods::{has_to_move, is_ready};
 
 use super::drains::claims_of;
 use super::placement::{self, Volumes};
 use super::webhooks::Needed;
 use super::{list_if_served, replicas};
-use crate::observed::Drain;
-use crate::observed::pods::{Pods, Replicas, Resident};
 
 /// The number of workloads that are read at once.
 const CONCURRENCY: usize = 16;

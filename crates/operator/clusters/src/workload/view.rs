@@ -9,10 +9,10 @@ use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
 use nico_api::machine::NodeSettings;
+use nico_api::node_change::Drain;
+use nico_cluster_plan::observed::{Node, View};
 
 use nico_distribution::Distribution;
-
-use crate::observed::{Drain, Node, View};
 
 use super::watched::Watched;
 use super::{Detail, Query, drains, etcd, k0s, volumes};

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::{Node, PersistentVolume};
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
+use nico_cluster_plan::observed::{LocalVolume, View};
 
 use super::placement::selects;
-use crate::observed::{LocalVolume, View};
 
 /// Adds the claimed volumes and the local ones to `view`.
 pub(super) async fn read(

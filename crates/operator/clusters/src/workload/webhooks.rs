@@ -13,10 +13,10 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use kube::api::ListParams;
 use kube::core::{Selector, SelectorExt};
 use kube::{Api, Client, ResourceExt};
+use nico_cluster_plan::observed::pods::{Backend, Webhook};
 use serde_json::json;
 
 use super::list_if_served;
-use crate::observed::pods::{Backend, Webhook};
 
 /// A request as its API group, resource and operation.
 type Request = (&'static str, &'static str, &'static str);

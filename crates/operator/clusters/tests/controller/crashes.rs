@@ -15,7 +15,7 @@ use kube::ResourceExt;
 use kube::api::{Api, DeleteParams, ListParams, Patch, PatchParams};
 use nico_api::kubernetes_cluster::{Phase, conditions as kind};
 use nico_api::{KubernetesCluster, Machine, NixosConfiguration, NixosConfigurationSpec, condition};
-use nico_clusters::plan::Intervals;
+use nico_cluster_plan::plan::Intervals;
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;

@@ -15,6 +15,7 @@ use nico_api::{GitSyncSpec, KubernetesCluster, NixosConfiguration};
 use nico_runtime::context::Context;
 use nico_runtime::events::Events;
 use nico_runtime::leader::Fence;
+use nico_runtime::namespaces::Namespaces;
 use prometheus_client::registry::Registry;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
@@ -61,6 +62,7 @@ async fn start_sync(client: &Client, url: &str, directory: &Path) -> AbortOnDrop
         shutdown: CancellationToken::new(),
         namespace: "default".to_owned(),
         fence: Fence::open(),
+        namespaces: Namespaces::ALL,
     };
     let settings = nico_sync::Settings {
         directory: directory.to_owned(),

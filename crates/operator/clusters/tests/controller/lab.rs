@@ -17,12 +17,13 @@ use nico_api::kubernetes_cluster::KubernetesClusterStatus;
 use nico_api::{KubernetesCluster, Machine, NixosConfiguration, condition};
 use nico_apiserver::Server;
 use nico_apiserver::faults::{Refusal, Rule, RuleHandle};
+use nico_cluster_plan::plan::Intervals;
 use nico_clusters::kubeconfig::{HostError, Hosts, Script};
-use nico_clusters::plan::Intervals;
 use nico_clusters::{Metrics, Settings};
 use nico_runtime::context::Context;
 use nico_runtime::events::Events;
 use nico_runtime::leader::Fence;
+use nico_runtime::namespaces::Namespaces;
 use nico_testbed::ControlPlane;
 use prometheus_client::registry::Registry;
 use serde_json::{Value, json};
@@ -419,6 +420,7 @@ impl Lab {
 pub(crate) fn context(client: Client, shutdown: CancellationToken) -> Context {
     Context {
         fence: Fence::open(),
+        namespaces: Namespaces::ALL,
         events: Events::new(client.clone(), "nico-operator"),
         client,
         shutdown,

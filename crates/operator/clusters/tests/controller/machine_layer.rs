@@ -13,7 +13,7 @@ use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client, ResourceExt};
 use nico_api::etcd_backup::Trigger;
 use nico_api::{EtcdBackup, Machine, NixosConfiguration, labels};
-use nico_runtime::clock;
+use nico_clock as clock;
 use serde_json::{Value, json};
 use tokio::task::JoinHandle;
 

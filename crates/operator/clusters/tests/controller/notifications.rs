@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::api::PostParams;
 use nico_api::kubernetes_cluster::conditions::{READY, ROLLING_OUT};
 use nico_apiserver::faults::{Refusal, Rule, Verb};
-use nico_runtime::clock;
+use nico_clock as clock;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 

@@ -3,7 +3,7 @@
 use kube::ResourceExt;
 use kube::api::{ListParams, Patch, PatchParams};
 use nico_api::MachineOperation;
-use nico_runtime::clock;
+use nico_clock as clock;
 use serde_json::json;
 
 use crate::lab::{Lab, eventually};

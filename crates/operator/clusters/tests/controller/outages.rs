@@ -6,7 +6,7 @@ use k8s_openapi::jiff::Timestamp;
 use nico_api::condition;
 use nico_api::kubernetes_cluster::conditions::READY;
 use nico_apiserver::faults::{Refusal, Rule};
-use nico_clusters::observed::Workload;
+use nico_cluster_plan::observed::Workload;
 use nico_clusters::workload::{Detail, Query, Workloads};
 use nico_testbed::ControlPlane;
 use serde_json::json;

@@ -4,7 +4,7 @@ use kube::ResourceExt;
 use kube::api::ListParams;
 use nico_api::KubernetesCluster;
 use nico_api::kubernetes_cluster::conditions as kind;
-use nico_clusters::plan::Intervals;
+use nico_cluster_plan::plan::Intervals;
 use serde_json::json;
 
 use crate::creation::{FIVE, home};

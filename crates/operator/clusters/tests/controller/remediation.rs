@@ -5,7 +5,7 @@ use std::time::Duration;
 use kube::api::DeleteParams;
 use nico_api::kubernetes_cluster::conditions::READY;
 use nico_api::{Machine, labels};
-use nico_runtime::clock;
+use nico_clock as clock;
 use serde_json::json;
 
 use crate::events::notes;

@@ -14,7 +14,7 @@ use kube::config::Kubeconfig;
 use kube::{Client, ResourceExt};
 use nico_api::kubernetes_cluster::conditions as kind;
 use nico_api::labels;
-use nico_runtime::clock;
+use nico_clock as clock;
 use nico_testbed::ControlPlane;
 use serde_json::json;
 

@@ -9,7 +9,7 @@ use kube::api::{DeleteParams, ListParams, Patch, PatchParams};
 use nico_api::kubernetes_cluster::Stop;
 use nico_api::kubernetes_cluster::conditions::READY;
 use nico_api::{EtcdBackup, KubernetesCluster, MachineOperation, labels};
-use nico_runtime::clock;
+use nico_clock as clock;
 use serde_json::json;
 
 use crate::lab::{Lab, Operator, eventually};

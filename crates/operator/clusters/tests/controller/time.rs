@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use nico_api::condition;
 use nico_api::kubernetes_cluster::conditions::READY;
-use nico_clusters::plan::Intervals;
-use nico_runtime::clock;
+use nico_clock as clock;
+use nico_cluster_plan::plan::Intervals;
 use serde_json::Value;
 
 use crate::lab::{Lab, Operator, TIMEOUT, eventually};

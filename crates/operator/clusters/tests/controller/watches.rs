@@ -7,7 +7,7 @@ use kube::api::{DeleteParams, PostParams};
 use nico_api::MachineOperation;
 use nico_api::kubernetes_cluster::{Change, conditions as kind};
 use nico_apiserver::faults::{Fault, Refusal, Rule, RuleHandle, Verb};
-use nico_clusters::observed::Workload;
+use nico_cluster_plan::observed::Workload;
 use nico_clusters::workload::{Detail, Query, Workloads};
 use serde_json::json;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use nico_runtime::clock;
+use nico_clock as clock;
 use serde_json::{Value, json};
 
 use crate::lab::{COMMIT, Lab};

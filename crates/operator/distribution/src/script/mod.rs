@@ -74,7 +74,7 @@ pub fn find_control_plane(system: &str) -> String {
 }
 
 /// Prints the configuration of the running NixOS system, and of the one at this path.
-/// [`settings::changes_in`](crate::settings::changes_in) reads the output.
+/// [`settings::files_in`](crate::settings::files_in) reads the output.
 pub fn read_settings(system: &str) -> String {
     assemble(&[SETTINGS], &format!("read_settings {}", quote(system)))
 }

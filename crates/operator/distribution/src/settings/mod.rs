@@ -78,13 +78,8 @@ fn difference(setting: &Setting, old: &Configuration, new: &Configuration) -> Op
     }
 }
 
-/// Returns the changes in the output of [`script::read_settings`](crate::script::read_settings).
-pub fn changes_in(output: &str) -> Vec<SettingChange> {
-    let [old, new] = files_in(output);
-    changes(&old, &new)
-}
-
-/// Returns the files of the running and of the staged system in that output.
+/// Returns the files of the running and of the staged system in the output of
+/// [`script::read_settings`](crate::script::read_settings).
 pub fn files_in(output: &str) -> [Files; 2] {
     ["running-file: ", "staged-file: "].map(|key| {
         let file = |line: &str| {

@@ -30,7 +30,8 @@ fn each_system_is_read_with_its_own_files_and_those_of_the_host() {
         "/nix/store/start",
         "exec k3s server \\\n --cluster-domain=home --flannel-backend none",
     );
-    let changes = settings::changes_in(&host.succeeds(&script::read_settings("/nix/store/new")));
+    let [old, new] = settings::files_in(&host.succeeds(&script::read_settings("/nix/store/new")));
+    let changes = settings::changes(&old, &new);
     assert_eq!(
         Vec::from_iter(changes.iter().map(|it| &it.summary)),
         [

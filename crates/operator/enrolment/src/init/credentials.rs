@@ -7,7 +7,8 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 use nico_api::KubernetesCluster;
-use nico_git::{Credentials, Git, GitUrl};
+use nico_api::names::GitUrl;
+use nico_git::{Credentials, Git};
 use nico_process::Command;
 
 use crate::edits;
@@ -199,20 +200,11 @@ fn public_key(private_key: &str) -> Result<String, Error> {
 
 /// Returns the name under which `known_hosts` lists the server of an SSH URL, or `None` for other URLs.
 fn ssh_server(url: &GitUrl) -> Option<String> {
-    let authority = match url.as_str().split_once("://") {
-        Some(("ssh", rest)) => rest.split('/').next()?,
-        Some(_) => return None,
-        None => url.as_str().split(':').next()?,
-    };
-    let server = authority.rsplit('@').next()?.to_lowercase();
-    let (host, port) = match server.rsplit_once(':') {
-        Some((host, port)) if !port.ends_with(']') => (host, port),
-        _ => (server.as_str(), "22"),
-    };
-    let host = host.trim_matches(['[', ']']);
-    Some(match port {
-        "22" | "" => host.to_owned(),
-        _ => format!("[{host}]:{port}"),
+    let url = url.location().filter(|it| it.scheme() == "ssh")?;
+    let host = nico_api::names::host_of(&url).to_lowercase();
+    Some(match url.port() {
+        None | Some(22) => host,
+        Some(port) => format!("[{host}]:{port}"),
     })
 }
 

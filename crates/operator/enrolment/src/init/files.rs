@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::{self, Write};
-use std::os::unix::fs::PermissionsExt;
+use std::io::{self};
 use std::path::Path;
 
 use futures::{StreamExt, TryStreamExt, stream};
@@ -20,10 +19,10 @@ use crate::error::Error;
 use crate::fleet::Fleet;
 
 /// The flake reference of the `nixpkgs` input in `examples/flake`.
-pub const NIXPKGS: &str = concat!("github:NixOS/nixpkgs/nixos-", nico_api::nixos_release!());
+pub(crate) const NIXPKGS: &str = concat!("github:NixOS/nixpkgs/nixos-", nico_api::nixos_release!());
 
 /// The flake reference of the `disko` input in `examples/flake`.
-pub const DISKO: &str = "github:nix-community/disko";
+pub(crate) const DISKO: &str = "github:nix-community/disko";
 
 const ENCRYPT_SECRETS: &str = "\
 # Whether k3s encrypts Secrets in etcd. Before you change this for a running cluster, read
@@ -211,22 +210,10 @@ pub(super) fn write_missing<'a>(
     Ok(written)
 }
 
-/// Writes a file atomically. An existing file keeps its permissions, and a symbolic link keeps its target.
+/// Writes a file atomically, and creates its directory.
 pub(super) fn write(file: &Path, content: impl AsRef<[u8]>) -> io::Result<()> {
-    let file = &file.canonicalize().unwrap_or_else(|_| file.to_owned());
-    let directory = file.parent().unwrap_or(file);
-    fs::create_dir_all(directory)?;
-    let mut partial = tempfile::Builder::new()
-        .permissions(fs::Permissions::from_mode(0o666))
-        .tempfile_in(directory)?;
-    partial.write_all(content.as_ref())?;
-    if let Ok(previous) = file.metadata() {
-        partial.as_file().set_permissions(previous.permissions())?;
-        // The file may hold edits that exist nowhere else.
-        partial.as_file().sync_all()?;
-    }
-    partial.persist(file)?;
-    Ok(())
+    fs::create_dir_all(file.parent().unwrap_or(file))?;
+    nico_files::write(file, content)
 }
 
 #[cfg(test)]

@@ -51,7 +51,8 @@ impl Manifests {
             let path = file.strip_prefix(directory).unwrap_or(&file);
             let path = path.to_string_lossy().into_owned();
             let parsed = manifests::parse(&bytes, &path);
-            let text = nico_yaml::decode(bytes).unwrap_or_default();
+            let text = nico_yaml::decode(&bytes)
+                .map_err(|it| Error::Refused(it.in_file(&path).to_string()))?;
             // Other files, such as a kustomization.yaml, need not be manifests.
             if text.contains(".homystack.com/") || [CLUSTER, MACHINES].contains(&&*path) {
                 parsed?;

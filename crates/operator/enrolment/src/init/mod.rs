@@ -32,7 +32,7 @@ pub use distribution::Distribution;
 pub use encryption::Encryption;
 pub use endpoint::{Ask, EndpointChoice};
 pub(crate) use files::lacks_virtual_ip;
-pub use files::{DISKO, NIXPKGS};
+pub(crate) use files::{DISKO, NIXPKGS};
 pub use machines::NewMachine;
 pub use manifests::DIRECTORY as MANIFESTS;
 use manifests::{Manifests, listed_machines};

@@ -32,7 +32,6 @@ use crate::members::take_members;
 use crate::programs::{AUTHOR, git, nix};
 use crate::virtual_ip::ControlPlane;
 pub use names::check_manifests;
-pub use nico_validation::invalid_fields;
 pub use remote::{Source, check_remote};
 
 /// Checks the Git repository in `directory` for a cluster, and passes each result to `report` as soon as it is known.

@@ -30,7 +30,10 @@ pub async fn check_manifests(
             continue;
         }
         let what = format!("{} {}", types.kind, object.name_any());
-        match manifests::dry_run(client, namespace, object).await {
+        match manifests::apply(client, namespace, object, true)
+            .await
+            .map(drop)
+        {
             Ok(()) => {}
             Err(Error::Api(kube::Error::Api(status))) if is_about_content(&status) => {
                 let message = printable(&reworded(&status.message));

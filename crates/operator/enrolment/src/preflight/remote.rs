@@ -6,9 +6,9 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::DynamicObject;
 use kube::{Api, ResourceExt};
-use nico_api::names::MachineName;
+use nico_api::names::{CommitId, GitUrl, MachineName};
 use nico_api::{GitSync, KubernetesCluster};
-use nico_git::{CommitId, Credentials, Git, GitError, GitUrl};
+use nico_git::{Credentials, Git, GitError};
 use nico_runtime::causes;
 use nico_runtime::server_status::ServerStatus;
 

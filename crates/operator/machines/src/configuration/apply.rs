@@ -34,10 +34,10 @@ use nico_api::labels::{
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::{Reboot, StagedSystem, Step};
 use nico_api::node_change::NodeChange;
+use nico_clock as clock;
 use nico_process::Redactor;
 use nico_runtime::category::{Categorized, Category};
 use nico_runtime::causes::chain;
-use nico_runtime::clock;
 use nico_runtime::events::{Event, EventKind};
 use nico_runtime::status;
 use tokio::sync::OwnedSemaphorePermit;

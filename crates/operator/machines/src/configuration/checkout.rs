@@ -13,10 +13,10 @@ use prometheus_client::registry::Registry;
 use tempfile::TempDir;
 
 use super::files::File;
-use super::metrics::ConfigurationMetrics;
 use super::workspace::{Workspace, Workspaces};
 use super::{Settings, desired};
 use crate::git::{Export, Mirrors, Submodules};
+use crate::metrics::configurations::ConfigurationMetrics;
 use crate::nix::{self, Provenance, Tree};
 
 /// The reason why a commit cannot be exported or completed.

@@ -18,10 +18,10 @@ use kube::runtime::watcher;
 use kube::{Resource, ResourceExt};
 use nico_api::machine::TrialState;
 use nico_api::{Machine, NixosConfiguration, labels};
+use nico_clock as clock;
 use nico_runtime::backoff::Backoff;
 use nico_runtime::category::{Categorized, Category};
 use nico_runtime::causes::chain;
-use nico_runtime::clock;
 use nico_runtime::context::Context;
 use nico_runtime::paging::small_pages;
 use nico_runtime::shutdown::before_sync;
@@ -168,7 +168,7 @@ pub(crate) async fn run(
     metrics.watch(store.clone());
     let reconciler = Arc::new(Reconciler {
         nix: Nix::new(settings.nix(), metrics.clone()),
-        observer: Observer::new(client, mirrors, context.namespaces().is_limited()),
+        observer: Observer::new(client, mirrors, context.namespaces.is_limited()),
         workspaces,
         access,
         locks,

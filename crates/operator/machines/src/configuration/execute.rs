@@ -9,8 +9,8 @@ use nico_api::labels::{CONFIGURATION_CONTROLLER, CONFIGURATION_FINALIZER};
 use nico_api::nixos_configuration::conditions::READY;
 use nico_api::reason::{ConfigurationReason, MachineReason};
 use nico_api::{Machine, NixosConfiguration, NixosConfigurationStatus, condition};
+use nico_clock as clock;
 use nico_runtime::category::{Categorized, Category};
-use nico_runtime::clock;
 use nico_runtime::events::{Event, EventKind};
 use nico_runtime::{finalizers, status};
 

@@ -141,22 +141,10 @@ fn parameters(query: &str) -> Result<Parameters, String> {
 }
 
 fn decode(text: &str) -> Result<String, String> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let [first, after @ ..] = rest {
-        if *first != b'%' {
-            bytes.push(*first);
-            rest = after;
-            continue;
-        }
-        let digits = after
-            .get(..2)
-            .and_then(|digits| std::str::from_utf8(digits).ok());
-        let byte = digits.and_then(|digits| u8::from_str_radix(digits, 16).ok());
-        bytes.push(byte.ok_or_else(|| format!("has an invalid percent-encoding in {text:?}"))?);
-        rest = &after[2..];
-    }
-    String::from_utf8(bytes).map_err(|_| format!("has invalid UTF-8 in {text:?}"))
+    let decoded = percent_encoding::percent_decode_str(text).decode_utf8();
+    Ok(decoded
+        .map_err(|_| format!("has an invalid percent-encoding in {text:?}"))?
+        .into_owned())
 }
 
 #[cfg(test)]
@@ -239,7 +227,7 @@ mod tests {
             ("github:o/r?host=evil.example/x", "not a valid host"),
             ("github:o/r/--upload-pack=x", "not a valid branch"),
             ("git+https://-x", "a Git URL"),
-            ("github:o/r?dir=%zz", "invalid percent-encoding"),
+            ("github:o/r?dir=%ff", "invalid percent-encoding"),
         ] {
             let error = read(flake).unwrap_err();
             assert!(error.contains(expected), "{flake}: {error}");

@@ -42,7 +42,6 @@ mod step_error;
 mod trial;
 mod workspace;
 
-pub use crate::metrics::configurations as metrics;
 pub use controller::Error;
 pub(crate) use controller::run;
 pub use evaluator::Evaluator;

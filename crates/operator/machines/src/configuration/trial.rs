@@ -4,7 +4,7 @@ use kube::ResourceExt;
 use nico_api::labels::CLUSTER;
 use nico_api::machine::TrialState;
 use nico_api::{Machine, NixosConfiguration};
-use nico_runtime::clock;
+use nico_clock as clock;
 use nico_ssh::Deadlines;
 
 use super::controller::Reconciler;

@@ -34,7 +34,7 @@ impl Root {
         let find = |name: &str| nico_process::find(Path::new(name));
         let is_root = rustix::process::geteuid().is_root();
         let (Some(busybox), Some(dash), true) = (find("busybox"), find("dash"), is_root) else {
-            nico_sandbox::tools::skip(
+            nico_requirements::skip(
                 "this test needs root and Debian's packages busybox-static and dash",
             );
             return None;

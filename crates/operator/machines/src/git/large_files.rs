@@ -151,14 +151,7 @@ pub(super) fn remove_unused(directory: &Path, age: Duration) -> io::Result<()> {
 
 /// Lists the first few files, for messages.
 fn names(files: &[LargeFile]) -> String {
-    const SHOWN: usize = 3;
-    let shown = files.iter().take(SHOWN);
-    let shown: Vec<String> = shown.map(|file| file.path.display().to_string()).collect();
-    let shown = shown.join(", ");
-    match files.len().saturating_sub(SHOWN) {
-        0 => shown,
-        more => format!("{shown} and {more} more"),
-    }
+    nico_terminal::text::list(files.iter().map(|file| file.path.display()), 3)
 }
 
 impl Mirror {

@@ -376,15 +376,7 @@ impl Mirror {
 
     /// Returns the URL without any user name or password, for messages.
     pub(super) fn display_url(&self) -> String {
-        let url = self.url.as_str();
-        let Some((scheme, rest)) = url.split_once("://") else {
-            return url.to_owned();
-        };
-        let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
-        let host = authority
-            .rsplit_once('@')
-            .map_or(authority, |(_, host)| host);
-        format!("{scheme}://{host}/{path}")
+        nico_git::without_user_information(self.url.as_str())
     }
 }
 

@@ -78,20 +78,15 @@ pub(super) fn absolute(parent: &GitUrl, url: &str) -> String {
 /// Returns the credentials for a submodule. The parent repository's credentials are used only for
 /// the same scheme, host and port, so that they never reach another server.
 pub(crate) fn credentials(parent: &GitUrl, url: &GitUrl, credentials: &Credentials) -> Credentials {
-    if server(parent) == server(url) {
+    let server = |url: &GitUrl| {
+        let url = url.location()?;
+        Some((url.scheme().to_owned(), url.host()?.to_owned(), url.port()))
+    };
+    if server(parent).is_some() && server(parent) == server(url) {
         credentials.clone()
     } else {
         Credentials::Anonymous
     }
-}
-
-/// Returns the scheme, and the host with its port.
-fn server(url: &GitUrl) -> (&str, &str) {
-    let (scheme, rest) = match url.as_str().split_once("://") {
-        Some((scheme, rest)) => (scheme, rest.split('/').next().unwrap_or_default()),
-        None => ("ssh", url.as_str().split(':').next().unwrap_or_default()),
-    };
-    (scheme, rest.rsplit_once('@').map_or(rest, |(_, host)| host))
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ use crate::metrics::configurations::ConfigurationMetrics;
 pub(crate) fn git_is_missing() -> bool {
     let missing = Command::new("git").arg("--version").output().is_err();
     if missing {
-        nico_sandbox::tools::skip("this test needs git in PATH");
+        nico_requirements::skip("this test needs git in PATH");
     }
     missing
 }

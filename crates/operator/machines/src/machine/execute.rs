@@ -3,8 +3,8 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use nico_api::Machine;
 use nico_api::labels::{MACHINE_CONTROLLER, RESET_HOST_KEY};
+use nico_clock as clock;
 use nico_runtime::category::{Categorized, Category};
-use nico_runtime::clock;
 use nico_runtime::context::Context;
 use nico_runtime::events::{Event, EventKind};
 use nico_runtime::status;

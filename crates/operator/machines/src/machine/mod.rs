@@ -27,7 +27,6 @@ mod probe_tasks;
 mod schedule;
 mod settings;
 
-pub use crate::metrics::machines::MachineMetrics;
 pub use controller::Error;
 pub(crate) use controller::run;
 pub use settings::Settings;

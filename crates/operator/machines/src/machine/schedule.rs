@@ -13,7 +13,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::machine::conditions::NEEDS_CLEANUP;
 use nico_api::{Machine, condition, labels};
-use nico_runtime::clock;
+use nico_clock as clock;
 
 /// The probe schedule of all machines, by UID. Kept in memory only.
 #[derive(Default)]

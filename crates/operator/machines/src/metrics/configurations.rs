@@ -27,7 +27,7 @@ pub(crate) type Watched = Cache<Guarded>;
 
 /// Counters and histograms of the configuration controller. Cheap to clone.
 #[derive(Clone)]
-pub struct ConfigurationMetrics {
+pub(crate) struct ConfigurationMetrics {
     lookups: Family<ResultLabel, Counter>,
     fetches: Family<ResultLabel, Counter>,
     fetch_seconds: Histogram,
@@ -42,7 +42,7 @@ pub struct ConfigurationMetrics {
 
 /// The kind of Nix operation, used as the `build_type` label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BuildType {
+pub(crate) enum BuildType {
     /// Evaluate a flake output.
     Evaluate,
     /// Build a derivation.
@@ -100,7 +100,7 @@ struct NamespaceLabel {
 
 impl ConfigurationMetrics {
     /// Creates and registers the metrics.
-    pub fn register(registry: &mut Registry) -> Self {
+    pub(crate) fn register(registry: &mut Registry) -> Self {
         let metrics = Self {
             lookups: Family::default(),
             fetches: Family::default(),

@@ -26,7 +26,7 @@ type Watched = Cache<Guarded>;
 
 /// Counters and gauges of the Machine controller. Cheap to clone.
 #[derive(Clone)]
-pub struct MachineMetrics {
+pub(crate) struct MachineMetrics {
     connections: Family<ConnectionLabels, Counter>,
     connection_seconds: Histogram,
     watched: Watched,
@@ -45,7 +45,7 @@ struct NamespaceLabel {
 
 impl MachineMetrics {
     /// Creates and registers the metrics.
-    pub fn register(registry: &mut Registry) -> Self {
+    pub(crate) fn register(registry: &mut Registry) -> Self {
         let metrics = Self {
             connections: Family::default(),
             // From 5 ms (a host in the same rack) to 40 s (longer than any probe).

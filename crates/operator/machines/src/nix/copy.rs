@@ -108,12 +108,8 @@ impl Shipment<'_> {
             .filter_map(|it| it.strip_prefix("caches "))
             .flat_map(str::split_whitespace);
         let hosts = urls.filter_map(|it| {
-            it.split_once("://")?
-                .1
-                .rsplit('@')
-                .next()?
-                .split(['/', '?'])
-                .next()
+            let url = url::Url::parse(it).ok().filter(url::Url::has_host)?;
+            Some(url[url::Position::BeforeHost..url::Position::AfterPort].to_owned())
         });
         Some(Survey {
             missing_bytes: Some(

@@ -117,7 +117,7 @@ impl Categorized for HostError {
 
 impl HostError {
     /// Returns whether the connection was lost, in which case the command may still be running.
-    pub fn is_lost_connection(&self) -> bool {
+    pub(crate) fn is_lost_connection(&self) -> bool {
         matches!(
             self,
             Self::Session {

@@ -85,19 +85,16 @@ impl InputAccess {
 /// for each host and this setting is appended, so a token that the administrator has configured
 /// takes precedence.
 fn access_token(repository: &str, secret: &str) -> Option<String> {
-    let authority = repository.strip_prefix("https://")?.split('/').next()?;
-    let host = authority
-        .rsplit_once('@')
-        .map_or(authority, |(_, host)| host);
+    let url = nico_api::names::git_location(repository).filter(|it| it.scheme() == "https")?;
+    let host = &url[url::Position::BeforeHost..url::Position::AfterPort];
     // Nix needs the type of a GitLab token. Only personal access tokens can download archives.
     let kind = match secret {
         personal if personal.starts_with("glpat-") => "PAT:",
         other if other.starts_with("gl") => return None,
         _ => "",
     };
-    let is_one_word = |text: &str| !text.contains(|it: char| it.is_whitespace() || it == '#');
-    (is_one_word(secret) && is_one_word(host))
-        .then(|| format!("extra-access-tokens = {host}={kind}{secret}\n"))
+    let is_one_word = !secret.contains(|it: char| it.is_whitespace() || it == '#');
+    is_one_word.then(|| format!("extra-access-tokens = {host}={kind}{secret}\n"))
 }
 
 /// Returns whether the error output shows that Nix was denied access to an input.

@@ -38,4 +38,4 @@ pub use setup::check_tools;
 pub(crate) use sources::{Provenance, Tree, set_time};
 pub use store::GarbageCollection;
 pub(crate) use store::InUse;
-pub use version::{check_version, is_version_warning};
+pub use version::is_version_warning;

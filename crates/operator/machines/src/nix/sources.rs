@@ -4,7 +4,6 @@
 //! files that Git does not track. The reference therefore passes the metadata that Nix would
 //! otherwise read from Git: the commit hash and the commit time.
 
-use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::ffi::OsStrExt;
@@ -14,6 +13,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use nico_api::names::{CommitId, GitUrl};
 use nico_evaluation::nix_string;
 use nico_git::Credentials;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC};
 use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, utimensat};
 
 use super::error::NixError;
@@ -130,16 +130,12 @@ fn storage(path: &Path) -> impl FnOnce(io::Error) -> NixError + '_ {
 }
 
 pub(super) fn percent_encode(path: &Path) -> String {
-    let bytes = AsRef::<OsStr>::as_ref(path).as_bytes();
-    bytes
-        .iter()
-        .map(|byte| match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'/' | b'.' | b'-' | b'_' => {
-                char::from(*byte).to_string()
-            }
-            _ => format!("%{byte:02X}"),
-        })
-        .collect()
+    const SPECIAL: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'/')
+        .remove(b'.')
+        .remove(b'-')
+        .remove(b'_');
+    percent_encoding::percent_encode(path.as_os_str().as_bytes(), SPECIAL).to_string()
 }
 
 #[cfg(test)]

@@ -1,15 +1,7 @@
 //! Checks whether the operator's Nix is new enough for current nixpkgs.
 
-use std::path::Path;
-use std::time::Duration;
-
-use nico_process::Redactor;
-
 /// The minimum Nix version (major, minor) that nixpkgs requires since NixOS 25.05.
 const MINIMUM_VERSION: (u32, u32) = (2, 18);
-
-/// Timeout for `nix --version`.
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Phrases from the error that nixpkgs prints for an older Nix. The error is long and only its end
 /// may be kept, so phrases from several parts of it are matched.
@@ -25,19 +17,6 @@ const ONLY_SOME_FLAKES: &str = "other flakes work";
 /// Whether a finding of `check_tools` is the warning about an old Nix, which concerns only some flakes.
 pub fn is_version_warning(finding: &str) -> bool {
     finding.ends_with(ONLY_SOME_FLAKES)
-}
-
-/// Logs a warning if the `nix` in `PATH` is missing or too old to evaluate current flakes.
-pub async fn check_version() {
-    let mut command = nico_process::command("nix", Path::new("/nonexistent"));
-    command.arg("--version");
-    let warning = match nico_process::run(command, TIMEOUT, &Redactor::default()).await {
-        Ok(stdout) => warning(&String::from_utf8_lossy(&stdout)),
-        Err(error) => Some(format!("cannot evaluate flakes: {error}")),
-    };
-    if let Some(warning) = warning {
-        tracing::warn!("{warning}");
-    }
 }
 
 /// Returns the version in the output of `nix --version`, as text and as major and minor number. It is

@@ -4,15 +4,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::StreamExt;
-use kube::api::ListParams;
+use kube::ResourceExt;
 use kube::runtime::controller::Action;
 use kube::runtime::watcher;
-use kube::{Api, ResourceExt};
+use nico_clock as clock;
 use nico_power::PowerControl;
 use nico_runtime::backoff::Backoff;
 use nico_runtime::category::{Categorized, Category};
 use nico_runtime::causes::chain;
-use nico_runtime::clock;
 use nico_runtime::context::Context;
 use nico_runtime::shutdown::before_sync;
 use nico_ssh::Access;
@@ -26,9 +25,6 @@ use crate::metrics::ReconcileMetrics;
 
 /// The value of the `kind` label in metrics.
 const KIND: &str = "MachineOperation";
-
-/// Delay between checks for a missing CRD or RBAC permission.
-const INSTALL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Delay before reconciling again after a write conflict.
 const CONFLICT_DELAY: Duration = Duration::from_millis(200);
@@ -50,9 +46,8 @@ pub(crate) async fn run(
     locks: HostLocks,
     metrics: ReconcileMetrics,
 ) {
-    let operations: Api<Guarded> = context.any_api();
     let shutdown = context.shutdown.clone();
-    let installed = shutdown.run_until_cancelled(wait_until_installed(&operations));
+    let installed = shutdown.run_until_cancelled(context.wait_for_kind::<Guarded>());
     if installed.await.is_none() {
         return;
     }
@@ -78,28 +73,6 @@ pub(crate) async fn run(
             }
         })
         .await;
-}
-
-/// Waits until the CRD is installed and the operator may list MachineOperations. The log says what is missing.
-async fn wait_until_installed(operations: &Api<Guarded>) {
-    let mut logged = None;
-    loop {
-        let listed = operations.list(&ListParams::default().limit(1)).await;
-        let advice = match listed {
-            Err(kube::Error::Api(status)) if status.code == 404 => {
-                "the CRD for MachineOperation is not installed; run: nico crds | kubectl apply -f -"
-            }
-            Err(kube::Error::Api(status)) if status.code == 403 => {
-                "the operator lacks permission to list machineoperations; upgrade the chart, or \
-                 apply deploy/rbac.yaml"
-            }
-            _ => return,
-        };
-        if logged.replace(advice) != Some(advice) {
-            tracing::warn!("reboots, joins and etcd member removals are unavailable: {advice}");
-        }
-        tokio::time::sleep(INSTALL_INTERVAL).await;
-    }
 }
 
 async fn reconcile(

@@ -9,8 +9,8 @@ use nico_api::labels::{
 };
 use nico_api::machine_operation::{OperationPhase, ShutdownStep};
 use nico_api::{Machine, MachineOperation, MachineOperationStatus};
+use nico_clock as clock;
 use nico_distribution::{JoinCredentials, script};
-use nico_runtime::clock;
 use nico_runtime::context::Context;
 use nico_runtime::events::{Event, EventKind};
 use nico_ssh::{Access, Session, quote};

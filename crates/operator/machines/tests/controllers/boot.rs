@@ -283,7 +283,7 @@ impl Drop for SmallDisk {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_disk_of_the_operator_is_named_and_waited_for() {
     if let Err(missing) = tools::check(&[]) {
-        return tools::skip(&missing.to_string());
+        return nico_requirements::skip(&missing.to_string());
     }
     let cluster = Cluster::start().await;
     let disk = SmallDisk::mount(cluster.base_path().join("work"));

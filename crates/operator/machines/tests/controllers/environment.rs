@@ -18,6 +18,7 @@ use nico_machines::{Metrics, Settings};
 use nico_runtime::context::Context;
 use nico_runtime::events::Events;
 use nico_runtime::leader::Fence;
+use nico_runtime::namespaces::Namespaces;
 use nico_ssh::test_server::{Behaviour, PrivateKey, TestServer, pem};
 use nico_testbed::ControlPlane;
 use prometheus_client::encoding::text::encode;
@@ -97,6 +98,7 @@ impl Environment {
         let shutdown = CancellationToken::new();
         let context = Context {
             fence: Fence::open(),
+            namespaces: Namespaces::ALL,
             events: Events::new(self.client.clone(), "nico-operator"),
             client: self.client.clone(),
             shutdown: shutdown.clone(),

@@ -45,7 +45,7 @@ impl Lab {
     /// Returns `None` and reports the test as skipped if sandbox hosts are unavailable.
     async fn start() -> Option<Self> {
         if let Err(missing) = tools::check(&[]) {
-            tools::skip(&missing.to_string());
+            nico_requirements::skip(&missing.to_string());
             return None;
         }
         let sandbox = block_in_place(|| {

@@ -62,7 +62,7 @@ async fn claim(cluster: &Cluster, machine: &str, name: &str, role: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn credentials_reach_only_the_hook_of_a_machine_in_the_same_cluster() {
     if let Err(missing) = tools::check(&[]) {
-        tools::skip(&missing.to_string());
+        nico_requirements::skip(&missing.to_string());
         return;
     }
     let hosts = [("cp", 11), ("w", 12)];

@@ -22,7 +22,7 @@ chmod +x /var/fake/systemctl"#;
 #[test]
 fn its_units_are_stopped_on_departure_and_its_etcd_is_not_abandoned() {
     if let Err(missing) = tools::check(&[]) {
-        tools::skip(&missing.to_string());
+        nico_requirements::skip(&missing.to_string());
         return;
     }
     // The host never runs the `nico` binary, so any path works.

@@ -13,7 +13,7 @@ use kube::api::{Api, Patch, PatchParams};
 use nico_api::condition;
 use nico_api::nixos_configuration::Step;
 use nico_api::nixos_configuration::conditions::{READY, SOURCE_READY, STALLED};
-use nico_git::test_server::GitServer;
+use nico_git_server::GitServer;
 use nico_ssh::test_server::{Behaviour, Reply, TestServer, key, pem};
 use prometheus_client::encoding::text::encode;
 use serde_json::{Value, json};
@@ -33,7 +33,7 @@ fn unused_address() -> SocketAddr {
 #[tokio::test(flavor = "multi_thread")]
 async fn defect_01_a_completed_full_install_is_never_repeated() {
     if let Err(missing) = nico_sandbox::tools::check(&[]) {
-        nico_sandbox::tools::skip(&missing.to_string());
+        nico_requirements::skip(&missing.to_string());
         return;
     }
     let cluster = Cluster::start().await;

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use nico_api::condition;
 use nico_api::nixos_configuration::conditions::{READY, SOURCE_READY, STALLED};
-use nico_git::test_server::GitServer;
+use nico_git_server::GitServer;
 use serde_json::json;
 
 use crate::support::{Cluster, eventually, git_is_missing, message, wait_until_deleted};

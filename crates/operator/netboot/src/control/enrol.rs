@@ -8,8 +8,8 @@ use kube::api::{DeleteParams, Preconditions};
 use kube::{Api, ResourceExt};
 use nico_api::netboot::{self, Boot};
 use nico_api::{Machine, labels};
+use nico_clock as clock;
 use nico_enrolment::{Error, Fleet, edits};
-use nico_runtime::clock;
 use sha2::{Digest, Sha256};
 
 use crate::admission::{Known, Refusal};

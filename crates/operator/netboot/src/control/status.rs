@@ -9,8 +9,8 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{Patch, PatchParams};
 use kube::runtime::{WatchStreamExt, watcher};
 use nico_api::netboot::{NAME, Service, keys};
+use nico_clock as clock;
 use nico_enrolment::edits;
-use nico_runtime::clock;
 use serde_json::json;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 

@@ -3,7 +3,7 @@
 use std::net::SocketAddrV4;
 
 use dhcproto::v4::MessageType;
-use nico_runtime::clock;
+use nico_clock as clock;
 use tokio::net::UdpSocket;
 
 use super::receive;

@@ -2,10 +2,11 @@
 
 use nico_clusters::report::text::sentence;
 use nico_terminal::text::{abridge, printable};
+use nico_terminal::text::{count, list};
 
 use super::{
-    OTHER_CHANGES, counted, file_action, groups, has_only_other_changes, listed, names, outcome,
-    reboot, remarks, revision, step_actions, summary, unit_action, version_change, versions,
+    OTHER_CHANGES, file_action, groups, has_only_other_changes, names, outcome, reboot, remarks,
+    revision, step_actions, summary, unit_action, version_change, versions,
 };
 use crate::report::{ClusterPreview, MachinePreview, Preview};
 
@@ -91,7 +92,7 @@ impl Page {
     }
 
     fn quoted(&self, names: impl IntoIterator<Item = impl AsRef<str>>) -> String {
-        listed(names.into_iter().map(|it| code(it.as_ref())), self.limit)
+        list(names.into_iter().map(|it| code(it.as_ref())), self.limit)
     }
 
     fn cluster(&mut self, cluster: &ClusterPreview) {
@@ -124,7 +125,7 @@ impl Page {
         });
         let steps = Vec::from_iter(steps);
         self.table(
-            &counted(steps.len(), "rollout step"),
+            &count(steps.len(), "rollout step"),
             &["Step", "Machines", "Actions"],
             steps,
         );
@@ -154,18 +155,18 @@ impl Page {
                 code(&versions(it)),
             ]
         });
-        let title = counted(changes.packages.len(), "package");
+        let title = count(changes.packages.len(), "package");
         self.table(&title, &["Change", "Package", "Version"], rows.collect());
         let rows =
             (changes.units.iter()).map(|it| vec![unit_action(it), code(&it.name), escape(&it.why)]);
-        let title = counted(changes.units.len(), "unit");
+        let title = count(changes.units.len(), "unit");
         self.table(&title, &["Action", "Unit", "Cause"], rows.collect());
         let rows = (changes.files.iter())
             .map(|it| vec![file_action(it.change).to_owned(), code(&it.path)]);
-        let title = counted(changes.files.len(), "file");
+        let title = count(changes.files.len(), "file");
         self.table(&title, &["Change", "File"], rows.collect());
         if !changes.rebuilt.is_empty() {
-            let title = counted(changes.rebuilt.len(), "rebuilt package");
+            let title = count(changes.rebuilt.len(), "rebuilt package");
             self.collapsed(&title, &self.quoted(&changes.rebuilt));
         }
         let other = has_only_other_changes(machine).then(|| OTHER_CHANGES.to_owned());

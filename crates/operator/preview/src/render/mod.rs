@@ -6,6 +6,7 @@ mod tests;
 mod text;
 
 use nico_api::kubernetes_cluster::Change;
+use nico_terminal::text::{count, list};
 
 use crate::report::{
     Changes, ClusterPreview, FileAction, MachinePreview, Outcome, PackageChange, Reboot, Step,
@@ -39,20 +40,6 @@ fn names<'a>(group: &[&'a MachinePreview]) -> Vec<&'a str> {
     group.iter().map(|it| it.name.as_str()).collect()
 }
 
-/// Joins the first `limit` items, and counts the rest.
-fn listed(items: impl IntoIterator<Item = impl AsRef<str>>, limit: usize) -> String {
-    let mut items = items.into_iter();
-    let shown = Vec::from_iter(items.by_ref().take(limit).map(|it| it.as_ref().to_owned()));
-    match items.count() {
-        0 => shown.join(", "),
-        more => format!("{} and {more} more", shown.join(", ")),
-    }
-}
-
-fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}
-
 fn short(commit: &str) -> &str {
     commit.get(..7).unwrap_or(commit)
 }
@@ -65,9 +52,9 @@ fn revision(cluster: &ClusterPreview, quote: impl Fn(&str) -> String) -> String 
         (Some(name), _) if revision.commit.starts_with(name) => format!("commit {commit}"),
         (Some(name), _) => format!("{} ({commit})", quote(name)),
         (None, 0) => format!("the working tree ({commit})"),
-        (None, count) => format!(
+        (None, number) => format!(
             "the working tree ({commit} and {})",
-            counted(count, "changed file")
+            count(number, "changed file")
         ),
     }
 }
@@ -128,7 +115,7 @@ fn outcome(group: &[&MachinePreview]) -> String {
     commits.dedup();
     match group[0].outcome {
         Outcome::Unchanged => "no change".to_owned(),
-        Outcome::Update => format!("update from {}", listed(commits.into_iter().map(short), 3)),
+        Outcome::Update => format!("update from {}", list(commits.into_iter().map(short), 3)),
         Outcome::Join => "join the cluster".to_owned(),
         Outcome::Install => "ERASE THE DISKS, install NixOS and join the cluster".to_owned(),
         Outcome::Remove => "leave the cluster and reset".to_owned(),
@@ -210,7 +197,7 @@ fn step_actions(cluster: &ClusterPreview, step: &Step) -> String {
         match affected.len() {
             0 => None,
             count if count == machines.len() => Some(verb.to_owned()),
-            _ => Some(format!("{verb} ({})", listed(names(&affected), 5))),
+            _ => Some(format!("{verb} ({})", list(names(&affected), 5))),
         }
     };
     let main = match step.change {
@@ -238,7 +225,7 @@ fn remarks(cluster: &ClusterPreview) -> Vec<String> {
     let invisible = (!untracked.is_empty()).then(|| {
         format!(
             "Nix cannot see {}, because Git does not track {}; run `git add` to include {1}",
-            listed(untracked, 5),
+            list(untracked, 5),
             if untracked.len() == 1 { "it" } else { "them" }
         )
     });

@@ -2,11 +2,12 @@
 
 use nico_clusters::report::text::sentence;
 use nico_terminal::text::printable;
+use nico_terminal::text::{self, count};
 use nico_terminal::tree::{Line, Span, Tone, list};
 
 use super::{
-    OTHER_CHANGES, counted, file_action, groups, has_only_other_changes, listed, names, outcome,
-    reboot, remarks, revision, step_actions, summary, unit_action, version_change, versions,
+    OTHER_CHANGES, file_action, groups, has_only_other_changes, names, outcome, reboot, remarks,
+    revision, step_actions, summary, unit_action, version_change, versions,
 };
 use crate::report::{
     ClusterPreview, MachinePreview, Outcome, Preview, Reboot, UnitAction, VersionChange,
@@ -157,7 +158,7 @@ impl Page {
             self.say(
                 "  Rebuilt: ",
                 Tone::Faint,
-                &listed(&changes.rebuilt, self.limit),
+                &text::list(&changes.rebuilt, self.limit),
             );
         }
         let rows = changes.units.iter().map(|it| {
@@ -209,7 +210,7 @@ impl Page {
         match rows.count() {
             0 => {}
             more => {
-                let text = format!("and {} (see --output wide)", counted(more, "other"));
+                let text = format!("and {} (see --output wide)", count(more, "other"));
                 self.say("    ", Tone::Faint, &text);
             }
         }

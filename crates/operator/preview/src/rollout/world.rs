@@ -11,22 +11,20 @@ use kube::ResourceExt;
 use nico_api::kubernetes_cluster::{BlockerStatus, EtcdClusterStatus, EtcdMemberStatus, Override};
 use nico_api::machine_operation::OperationPhase;
 use nico_api::names::MachineName;
-use nico_api::node_change::DrainKind;
-use nico_api::node_change::NodeChange;
 use nico_api::node_change::health_check::Phase;
+use nico_api::node_change::{Drain, DrainKind, NodeChange};
 use nico_api::reason::BlockerReason;
 use nico_api::settings::{Approval, SettingChange};
 use nico_api::{Machine, NixosConfiguration, labels};
 use nico_cluster_plan::action::{Action, NodeEdit};
 use nico_cluster_plan::naming;
 use nico_cluster_plan::observed::{
-    Drain, Etcd, KubeconfigState, Node, Observed, OwnedSecret, Published, View, Workload,
+    Etcd, KubeconfigState, Node, Observed, OwnedSecret, Published, View, Workload,
 };
-use nico_cluster_plan::plan::Plan;
 use nico_cluster_plan::plan::configuration::without_user_fields;
-use nico_cluster_plan::plan::declared_taints;
 use nico_cluster_plan::plan::inventory::Inventory;
 use nico_cluster_plan::plan::readiness::has_run;
+use nico_cluster_plan::plan::{Plan, declared_taints};
 use nico_cluster_plan::role::Role;
 
 /// The result of evaluating a machine's systems.

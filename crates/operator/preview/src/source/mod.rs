@@ -246,16 +246,11 @@ impl Sources {
 /// Whether two URLs have the same host and path, regardless of the protocol, the user and the port.
 pub(crate) fn is_same_repository(one: &str, other: &str) -> bool {
     let location = |url: &str| {
-        let (host, path) = match url.split_once("://") {
-            Some((_, rest)) => rest.split_once('/').unwrap_or((rest, "")),
-            None => url.split_once(':').unwrap_or(("", url)),
-        };
-        let host = host.rsplit('@').next().unwrap_or(host);
-        let host = host.split(':').next().unwrap_or(host);
-        let path = path.trim_matches('/').trim_end_matches(".git");
-        format!("{host}/{path}").to_lowercase()
+        let url = nico_api::names::git_location(url)?;
+        let path = url.path().trim_end_matches('/').trim_end_matches(".git");
+        Some(format!("{}{path}", url.host_str().unwrap_or_default()).to_lowercase())
     };
-    location(one) == location(other)
+    one == other || location(one).is_some_and(|it| Some(it) == location(other))
 }
 
 #[cfg(test)]

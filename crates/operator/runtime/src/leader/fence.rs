@@ -9,7 +9,6 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use super::Timing;
-use crate::namespaces::Namespaces;
 
 /// Determines whether a leader can still write safely.
 ///
@@ -17,7 +16,9 @@ use crate::namespaces::Namespaces;
 /// that checks the fence before each write, and finishes the write by the deadline, never writes
 /// concurrently with its successor.
 #[derive(Clone, Debug)]
-pub struct Fence(Option<LeaseState>, Namespaces);
+pub struct Fence {
+    lease: Option<LeaseState>,
+}
 
 #[derive(Clone, Debug)]
 struct LeaseState {
@@ -29,27 +30,19 @@ struct LeaseState {
 impl Fence {
     /// Returns a fence that always allows writes, for a process without leader election.
     pub const fn open() -> Self {
-        Self(None, Namespaces::ALL)
+        Self { lease: None }
     }
 
     pub(super) fn new(renewed: watch::Receiver<Option<Instant>>, timing: Timing) -> Self {
-        Self(Some(LeaseState { renewed, timing }), Namespaces::ALL)
-    }
-
-    /// Returns a fence for a leadership that covers only these namespaces.
-    #[must_use]
-    pub fn covering(self, namespaces: Namespaces) -> Self {
-        Self(self.0, namespaces)
-    }
-
-    pub(crate) fn namespaces(&self) -> &Namespaces {
-        &self.1
+        Self {
+            lease: Some(LeaseState { renewed, timing }),
+        }
     }
 
     /// Returns the deadline for a write that starts now: `None` if writing is not allowed, and
     /// `Some(None)` if there is no deadline.
     pub fn write_deadline(&self) -> Option<Option<Instant>> {
-        let Some(state) = &self.0 else {
+        let Some(state) = &self.lease else {
             return Some(None);
         };
         let renewed = (*state.renewed.borrow())?;
@@ -59,7 +52,7 @@ impl Fence {
 
     /// Waits until writing is allowed. Never returns once the Lease is lost.
     pub async fn opened(&self) {
-        let Some(state) = &self.0 else {
+        let Some(state) = &self.lease else {
             return;
         };
         let mut renewals = state.renewed.clone();
@@ -72,7 +65,7 @@ impl Fence {
 
     /// Waits until writing is not allowed.
     pub async fn closed(&self) {
-        let Some(state) = &self.0 else {
+        let Some(state) = &self.lease else {
             return pending().await;
         };
         let mut renewals = state.renewed.clone();

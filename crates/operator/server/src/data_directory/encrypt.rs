@@ -6,7 +6,7 @@
 use std::fs::File;
 use std::path::Path;
 
-use nico_apiserver::storage::{Page, Storage};
+use nico_apiserver_storage::{Page, Storage};
 use nico_runtime::causes::chain;
 use nico_sops::Identity;
 

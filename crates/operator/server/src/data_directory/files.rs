@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind, Read};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::Path;
 
-use nico_runtime::files::{PARTIAL, write_private};
+use nico_files::{PARTIAL, write_private};
 
 use crate::error::Error;
 

@@ -15,8 +15,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use nico_apiserver::storage::{Cipher, Durable, OpenError, Revision, Storage, Stored};
-use nico_runtime::files::PARTIAL;
+use nico_apiserver_storage::{Cipher, Durable, OpenError, Revision, Storage, Stored};
+use nico_files::PARTIAL;
 use nico_runtime::server_status::MOVED_FILE;
 
 use crate::backup::Backup;

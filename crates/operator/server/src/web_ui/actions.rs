@@ -13,7 +13,8 @@ use kube::{Api, ResourceExt};
 use nico_api::etcd_backup::Trigger;
 use nico_api::names::MachineName;
 use nico_api::{EtcdBackup, GitSync, KubernetesCluster, git_sync, netboot};
-use nico_clusters::plan::rollback::{self, Proposal};
+use nico_cluster_plan::plan::rollback;
+use nico_cluster_plan::plan::rollback::Proposal;
 use nico_enrolment::edits::{self, Editable, edit};
 use nico_enrolment::{Destination, Error, Fleet, kubeconfig};
 use nico_runtime::causes::chain;
@@ -372,7 +373,7 @@ impl Submission {
             }
             "kubeconfig" => {
                 let cluster = api.get(name).await?;
-                let text = kubeconfig::fetch(&ui.client, &cluster).await?;
+                let text = kubeconfig::fetch(&ui.client, &cluster).await?.text();
                 response = attachment(&format!("{name}.kubeconfig"), "application/yaml", text);
                 (
                     cluster,

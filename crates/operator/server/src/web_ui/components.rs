@@ -1,6 +1,6 @@
 //! The HTML components that several views share.
 
-use maud::{Markup, Render, html};
+use maud::{Html, Output, ToHtml, html};
 use nico_clusters::report::text::short;
 use nico_terminal::text::printable;
 use nico_terminal::tree::Tone;
@@ -9,16 +9,22 @@ use nico_terminal::tree::Tone;
 /// the text around it.
 pub(super) struct Text<'a>(pub(super) &'a str);
 
-impl Render for Text<'_> {
-    fn render_to(&self, buffer: &mut String) {
+impl ToHtml for Text<'_> {
+    fn append_html_to(&self, output: &mut Output) {
         Vec::from_iter(self.0.lines().map(printable))
             .join("\n")
-            .render_to(buffer);
+            .append_html_to(output);
     }
 }
 
+/// The markup, unless it is empty.
+pub(super) fn filled(markup: Html) -> Option<Html> {
+    let text = markup.into_string();
+    (!text.is_empty()).then(|| Html::from_already_escaped(text))
+}
+
 /// Renders untrusted text whose commands are in backticks.
-pub(super) fn prose(text: &str) -> Markup {
+pub(super) fn prose(text: &str) -> Html {
     html! {
         @for (index, part) in text.split('`').enumerate() {
             @if index % 2 == 1 { code { (Text(part)) } } @else { (Text(part)) }
@@ -40,7 +46,7 @@ pub(super) fn encode(value: &str) -> String {
     value.bytes().map(encode).collect()
 }
 
-pub(super) fn link(kinds: &str, namespace: &str, name: &str) -> Markup {
+pub(super) fn link(kinds: &str, namespace: &str, name: &str) -> Html {
     html! {
         a href=(path(kinds, namespace, name)) {
             @if namespace != "default" { (Text(namespace)) "/" }
@@ -60,40 +66,40 @@ pub(super) fn class(tone: Tone) -> &'static str {
 }
 
 /// Renders a state as a badge. The word alone conveys the state; the color only reinforces it.
-pub(super) fn state(tone: Tone, word: &str) -> Markup {
+pub(super) fn state(tone: Tone, word: &str) -> Html {
     html! { b class={ "state " (class(tone)) } { (Text(word)) } }
 }
 
-pub(super) fn hash(commit: &str) -> Markup {
+pub(super) fn hash(commit: &str) -> Html {
     html! { code.hash { (Text(short(commit))) } }
 }
 
 /// Renders a button that submits its form with `action`. The stylesheet chooses the icon by the action.
-pub(super) fn button(action: &str, label: &str) -> Markup {
+pub(super) fn button(action: &str, label: &str) -> Html {
     html! { button name="action" value=(action) { (label) } }
 }
 
 /// Renders a box with a title. `aside` is shown at the other end of the title's line.
-pub(super) fn card(title: &str, aside: &Markup, body: &Markup) -> Markup {
+pub(super) fn card(title: &str, aside: &Html, body: &Html) -> Html {
     html! { section.card { div.top { h2 { (Text(title)) } div { (aside) } } (body) } }
 }
 
 /// Renders a message that stands out. `title` is untrusted text.
-pub(super) fn notice(tone: Tone, title: &str, body: &Markup) -> Markup {
+pub(super) fn notice(tone: Tone, title: &str, body: &Html) -> Html {
     html! { div class={ "notice " (class(tone)) } { p.lead { (Text(title)) } (body) } }
 }
 
-pub(super) fn empty(text: &str) -> Markup {
+pub(super) fn empty(text: &str) -> Html {
     html! { p.empty { (text) } }
 }
 
 /// Renders a labelled value inside a `dl`, or nothing if the value is unknown.
-pub(super) fn fact(label: &str, value: Option<impl AsRef<str>>) -> Markup {
+pub(super) fn fact(label: &str, value: Option<impl AsRef<str>>) -> Html {
     html! { @if let Some(value) = value { div { dt { (label) } dd { (Text(value.as_ref())) } } } }
 }
 
 /// Renders links to the views below `base`. Each of `tabs` is the rest of the path, and a label.
-pub(super) fn tabs(base: &str, tabs: &[(&str, &str)], current: &str) -> Markup {
+pub(super) fn tabs(base: &str, tabs: &[(&str, &str)], current: &str) -> Html {
     html! {
         nav.tabs aria-label="Views" {
             @for (rest, label) in tabs {
@@ -103,12 +109,12 @@ pub(super) fn tabs(base: &str, tabs: &[(&str, &str)], current: &str) -> Markup {
     }
 }
 
-pub(super) fn table(titles: &[&str], rows: &Markup) -> Markup {
+pub(super) fn table(titles: &[&str], rows: &Html) -> Html {
     html! { table { thead { tr { @for title in titles { th { (title) } } } } tbody { (rows) } } }
 }
 
 /// Renders the links to the previous and the next page of a list. `query` ends with `?` or `&`.
-pub(super) fn pages(query: &str, skip: usize, per_page: usize, total: usize) -> Markup {
+pub(super) fn pages(query: &str, skip: usize, per_page: usize, total: usize) -> Html {
     let next = skip.saturating_add(per_page);
     html! {
         div.pages {
@@ -119,9 +125,4 @@ pub(super) fn pages(query: &str, skip: usize, per_page: usize, total: usize) -> 
             }
         }
     }
-}
-
-/// Returns `1 machine` or `2 machines`.
-pub(super) fn count(number: usize, noun: &str) -> String {
-    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }

@@ -2,7 +2,7 @@
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use nico_clusters::report::text::sentence;
 use nico_enrolment::Error;
 use nico_runtime::causes::chain;
@@ -43,7 +43,7 @@ pub(super) fn explain(error: &Error) -> String {
 
 impl RequestError {
     /// Returns the status code, a title and the explanation.
-    pub(super) fn describe(&self) -> (StatusCode, &'static str, Markup) {
+    pub(super) fn describe(&self) -> (StatusCode, &'static str, Html) {
         match self {
             Self::NotLoggedIn => (
                 StatusCode::UNAUTHORIZED,

@@ -1,7 +1,7 @@
 //! The frame around every view: navigation, title and notices.
 
-use axum::response::Html;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use axum::response::Html as Page;
+use maud::{DOCTYPE, Html, html};
 
 use super::components::Text;
 use super::session::Session;
@@ -29,17 +29,17 @@ pub(super) struct View {
     pub(super) title: String,
     pub(super) section: Option<Section>,
     /// The state next to the title.
-    pub(super) badge: Markup,
+    pub(super) badge: Html,
     /// The line below the title.
-    pub(super) subtitle: Markup,
-    pub(super) actions: Markup,
+    pub(super) subtitle: Html,
+    pub(super) actions: Html,
     /// Problems of the server, and the error of a submitted form.
-    pub(super) notices: Markup,
-    pub(super) body: Markup,
+    pub(super) notices: Html,
+    pub(super) body: Html,
 }
 
 impl View {
-    pub(super) fn new(title: &str, body: Markup) -> Self {
+    pub(super) fn new(title: &str, body: Html) -> Self {
         Self {
             title: title.to_owned(),
             body,
@@ -49,7 +49,7 @@ impl View {
 
     /// Renders the content of `<main>`. Its elements exist even if they are empty, so that a live update does
     /// not move a form in which the user is typing.
-    pub(super) fn main(&self) -> Markup {
+    pub(super) fn main(&self) -> Html {
         html! {
             div.heading {
                 div {
@@ -64,16 +64,16 @@ impl View {
     }
 
     /// Renders a whole document that updates itself.
-    pub(super) fn live_document(&self, session: &Session) -> Html<String> {
+    pub(super) fn live_document(&self, session: &Session) -> Page<String> {
         self.render(Some(session), true)
     }
 
     /// Renders a whole document that stays as it is. It has no navigation without a session.
-    pub(super) fn document(&self, session: Option<&Session>) -> Html<String> {
+    pub(super) fn document(&self, session: Option<&Session>) -> Page<String> {
         self.render(session, false)
     }
 
-    fn render(&self, session: Option<&Session>, is_live: bool) -> Html<String> {
+    fn render(&self, session: Option<&Session>, is_live: bool) -> Page<String> {
         let document = html! {
             (DOCTYPE)
             html lang="en" {
@@ -82,13 +82,13 @@ impl View {
                     meta name="viewport" content="width=device-width, initial-scale=1";
                     title { (Text(&self.title)) " · NICO" }
                     link rel="icon" type="image/svg+xml" href="/ui/logo.svg";
-                    style { (PreEscaped(STYLE)) }
+                    style { (Html::from_already_escaped_const(STYLE)) }
                     @if is_live { script type="module" src="/ui/live.js" {} }
                 }
                 body.alone[session.is_none()] {
                     header {
                         @if session.is_some() { a.skip href="#main" { "Skip to content" } }
-                        a.brand href="/ui/" { span aria-hidden="true" { (PreEscaped(LOGO)) } "NICO" }
+                        a.brand href="/ui/" { span aria-hidden="true" { (Html::from_already_escaped_const(LOGO)) } "NICO" }
                         @if let Some(session) = session {
                             (self.navigation(session))
                             div.account {
@@ -102,10 +102,10 @@ impl View {
                 }
             }
         };
-        Html(document.into_string())
+        Page(document.into_string())
     }
 
-    fn navigation(&self, session: &Session) -> Markup {
+    fn navigation(&self, session: &Session) -> Html {
         let entries = [
             (Section::Overview, "/ui/", "i-overview", "Overview"),
             (Section::Clusters, "/ui/clusters", "i-cluster", "Clusters"),

@@ -4,8 +4,9 @@
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, ResourceExt};
 use nico_api::GitSync;
+use nico_api::names::GitUrl;
 use nico_enrolment::Error;
-use nico_git::{Branch, Credentials, GitUrl, PushError};
+use nico_git::{Branch, Credentials, PushError};
 use nico_runtime::causes::chain;
 
 use super::draft::Draft;

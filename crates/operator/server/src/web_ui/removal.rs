@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use kube::ResourceExt;
 use nico_api::{GitSync, labels};
-use nico_clusters::plan::rollback;
+use nico_cluster_plan::plan::rollback;
 use nico_enrolment::{Error, Fleet, Removal, edits};
 use nico_git::{Branch, NewCommit};
 use nico_runtime::causes::chain;

@@ -2,11 +2,11 @@
 
 use kube::Client;
 use nico_api::KubernetesCluster;
+use nico_api::names::{CommitId, GitUrl};
 use nico_clusters::Settings;
 use nico_enrolment::Error;
 pub(super) use nico_enrolment::commits::Commit;
 use nico_enrolment::commits::Repository;
-use nico_git::{CommitId, GitUrl};
 use nico_runtime::causes::chain;
 
 /// Returns the URL of a cluster's repository.

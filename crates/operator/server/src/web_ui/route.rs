@@ -5,20 +5,21 @@ use std::time::Duration;
 
 use axum::extract::State;
 use axum::http::Uri;
-use axum::response::{Html, IntoResponse, Response};
+use axum::response::{Html as Page, IntoResponse, Response};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
-use maud::{Markup, html};
+use maud::{Html, html};
+use nico_api::names::CommitId;
 use nico_api::{EtcdBackup, Machine, log};
 use nico_clusters::report::{backups, plan_report, read, text};
 use nico_enrolment::Error;
-use nico_git::CommitId;
 use nico_runtime::causes::chain;
+use nico_terminal::text::count;
 use nico_terminal::tree::Tone;
 
-use super::components::{count, notice, prose};
+use super::components::{notice, prose};
 use super::draft::Draft;
 use super::error::RequestError;
 use super::host::{Connection, Host};
@@ -63,7 +64,7 @@ pub(super) async fn show(
     State(ui): State<Arc<WebUi>>,
     session: Session,
     uri: Uri,
-) -> Result<Html<String>, RequestError> {
+) -> Result<Page<String>, RequestError> {
     let draft = Draft::parse(uri.query().unwrap_or_default());
     let view = view(
         &ui,
@@ -173,7 +174,7 @@ pub(super) async fn view(
 }
 
 /// Renders the problems that do not stop the server, folded away.
-fn server_warnings(warnings: &[String]) -> Markup {
+fn server_warnings(warnings: &[String]) -> Html {
     html! {
         @if !warnings.is_empty() {
             details.card.warnings {

@@ -8,7 +8,7 @@ use axum::http::header::COOKIE;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Request};
 use kube::Client;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::error::RequestError;
 use super::state::WebUi;
@@ -102,12 +102,12 @@ impl Session {
     }
 
     /// Renders a form that posts to `path`, or nothing for a read-only user.
-    pub(super) fn form(&self, path: &str, fields: &Markup) -> Markup {
+    pub(super) fn form(&self, path: &str, fields: &Html) -> Html {
         html! { @if self.is_admin() { (self.csrf_form(path, fields)) } }
     }
 
     /// Renders the logout form.
-    pub(super) fn logout(&self) -> Markup {
+    pub(super) fn logout(&self) -> Html {
         self.csrf_form("/ui/logout", &html! { button.i-logout { "Log out" } })
     }
 
@@ -126,7 +126,7 @@ impl Session {
         self.require_admin()
     }
 
-    fn csrf_form(&self, path: &str, fields: &Markup) -> Markup {
+    fn csrf_form(&self, path: &str, fields: &Html) -> Html {
         html! { form method="post" action=(path) { input type="hidden" name="csrf" value=(self.csrf()); (fields) } }
     }
 

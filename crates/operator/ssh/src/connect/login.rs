@@ -29,13 +29,12 @@ pub(super) async fn log_in(
     target: &Target,
     observer: &Arc<Observer>,
 ) -> Result<Session, ConnectError> {
-    let config = Arc::new(client::Config {
-        preferred: preferred(&target.host_keys),
-        keepalive_interval: Some(KEEPALIVE_INTERVAL),
-        keepalive_max: KEEPALIVE_MAX,
-        inactivity_timeout: Some(INACTIVITY_TIMEOUT),
-        ..client::Config::default()
-    });
+    let mut config = client::Config::default();
+    config.preferred = preferred(&target.host_keys);
+    config.keepalive_interval = Some(KEEPALIVE_INTERVAL);
+    config.keepalive_max = KEEPALIVE_MAX;
+    config.inactivity_timeout = Some(INACTIVITY_TIMEOUT);
+    let config = Arc::new(config);
     let handler = Verifier {
         trusted: target.host_keys.clone(),
         observer: Arc::clone(observer),

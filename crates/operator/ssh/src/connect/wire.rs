@@ -25,7 +25,7 @@ const HEAD_START: Duration = Duration::from_millis(250);
 pub(crate) enum Wire {
     Direct(TcpStream),
     /// The session to the jump host, and the channel through it.
-    Jump(Box<Session>, ChannelStream<Msg>),
+    Jump(Box<Session>, Box<ChannelStream<Msg>>),
 }
 
 impl Wire {
@@ -61,7 +61,10 @@ async fn open_through(
     let channel = session.forward(&target.address, target.port);
     let endpoint = target.endpoint();
     match timeout(deadlines.connect, channel).await {
-        Ok(Ok(channel)) => Ok(Wire::Jump(Box::new(session), channel.into_stream())),
+        Ok(Ok(channel)) => Ok(Wire::Jump(
+            Box::new(session),
+            Box::new(channel.into_stream()),
+        )),
         Ok(Err(russh::Error::ChannelOpenFailure(
             ChannelOpenFailure::AdministrativelyProhibited | ChannelOpenFailure::UnknownChannelType,
         ))) => Err(JumpHostError::NoForwarding {

@@ -69,7 +69,7 @@ fn blocker(sync: &GitSync, head: &str) -> Option<&'static str> {
 
 /// Returns the content of a file without `machine`, which is empty if no object remains.
 fn edit(content: &[u8], machine: &str) -> Result<Vec<u8>, &'static str> {
-    let text = nico_yaml::decode(content.to_vec()).ok_or("is neither UTF-8 nor UTF-16")?;
+    let text = nico_yaml::decode(content).map_err(|_| "is not valid UTF-8")?;
     if !text.contains(machine) {
         return Ok(content.to_vec());
     }

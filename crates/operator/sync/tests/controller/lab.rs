@@ -18,6 +18,7 @@ use nico_api::{
 use nico_runtime::context::Context;
 use nico_runtime::events::Events;
 use nico_runtime::leader::Fence;
+use nico_runtime::namespaces::Namespaces;
 use nico_sync::{Metrics, Settings};
 use nico_testbed::ControlPlane;
 use prometheus_client::registry::Registry;
@@ -105,6 +106,7 @@ impl Lab {
             shutdown: CancellationToken::new(),
             namespace: "default".to_owned(),
             fence: Fence::open(),
+            namespaces: Namespaces::ALL,
         };
         let settings = Settings {
             directory: self.directory.path().join(user),
@@ -220,7 +222,7 @@ impl Lab {
     /// Applies manifests as `nico apply` does.
     pub(crate) async fn apply(&self, text: &str) {
         for object in nico_enrolment::manifests::parse(text.as_bytes(), "test").unwrap() {
-            nico_enrolment::manifests::apply(&self.client, "default", &object)
+            nico_enrolment::manifests::apply(&self.client, "default", &object, false)
                 .await
                 .unwrap();
         }

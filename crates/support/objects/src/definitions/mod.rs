@@ -13,5 +13,6 @@ mod versions;
 pub use defaults::defaults;
 pub(crate) use manifest::as_written;
 pub use names::{Approval, approval};
-pub use rules::{SchemaCheck, validate, validate_stored_versions};
+pub(crate) use rules::validate_stored_versions;
+pub use rules::{SchemaCheck, validate};
 pub use status::{before_create, before_update, is_established};

@@ -110,7 +110,7 @@ fn validate_versions(spec: &Value) -> Vec<Cause> {
 
 /// What was ever stored must stay readable. An update is refused for that whatever it changes, but not
 /// one of the status, by which a version is let go.
-pub fn validate_stored_versions(crd: &Value) -> Vec<Cause> {
+pub(crate) fn validate_stored_versions(crd: &Value) -> Vec<Cause> {
     let versions = || items(&crd["spec"]["versions"]);
     let stored = &crd["status"]["storedVersions"];
     let field = "status.storedVersions";

@@ -69,11 +69,7 @@ fn is_lower_alphanumeric(byte: u8) -> bool {
 }
 
 fn is_label(text: &str) -> bool {
-    (1..=63).contains(&text.len())
-        && text.trim_matches('-') == text
-        && text
-            .bytes()
-            .all(|byte| is_lower_alphanumeric(byte) || byte == b'-')
+    nico_objects::names::label(text).is_empty()
 }
 
 pub(super) fn label(text: &str) -> Result<(), String> {

@@ -129,8 +129,7 @@ fn the_rules_hold_for_the_two_yaml_files_too() {
     check(&repository, "nodes.yaml", cases);
     repository.replace("nodes.yaml", "name: ", "name:\u{a0}");
     assert!(
-        mistakes(&repository)[0]
-            .starts_with("nodes.yaml:3: this line contains a non-breaking space")
+        mistakes(&repository)[0].starts_with("nodes.yaml:3: this line contains a no-break space")
     );
     repository.write("nodes.yaml", "");
     assert!(mistakes(&repository)[0].starts_with("nodes.yaml: nodes: list the nodes"));

@@ -3,6 +3,7 @@
 use prost::Message;
 use sha2::{Digest, Sha256};
 use tokio::io::AsyncWrite;
+use tokio_util::io::InspectWriter;
 
 use super::{Client, LONG, only_entry};
 use crate::error::{Error, Failure};
@@ -48,12 +49,6 @@ impl Client {
         Ok(Some(answer.member).filter(|member| !member.is_empty()))
     }
 
-    /// Removes this node's member, stops its etcd, and deletes its data.
-    pub async fn etcd_leave_cluster(&self) -> Result<(), Error> {
-        let answer = self.ask("leave etcd", paths::ETCD_LEAVE_CLUSTER, Vec::new());
-        answer.await.map(|_: Acknowledgement| ())
-    }
-
     /// Removes another member, which cannot leave by itself.
     pub async fn etcd_remove_member(&self, member_id: u64) -> Result<(), Error> {
         let request = EtcdRemoveMemberByIdRequest { member_id }.encode_to_vec();
@@ -62,26 +57,24 @@ impl Client {
         answer.await.map(|_: Acknowledgement| ())
     }
 
-    /// A snapshot, within 30 minutes. It is whole: the SHA-256 at its end was checked.
-    pub async fn etcd_snapshot(&self) -> Result<Vec<u8>, Error> {
-        let mut snapshot = Vec::new();
-        self.etcd_snapshot_into(&mut snapshot).await?;
-        match snapshot.split_last_chunk::<32>() {
-            Some((database, sum)) if Sha256::digest(database)[..] == sum[..] => Ok(snapshot),
-            _ => Err(self.failed("take an etcd snapshot")(Failure::malformed(
-                "the snapshot does not end with its checksum",
-            ))),
-        }
-    }
-
-    /// Writes a snapshot as it comes, within 30 minutes, and gives its size. Its checksum is not
-    /// checked. After an error, what was written is not a snapshot.
-    pub async fn etcd_snapshot_into(
+    /// Writes a snapshot as it comes, within 30 minutes, and checks the SHA-256 at its end. After an error, what was
+    /// written is not a snapshot.
+    pub async fn etcd_snapshot(
         &self,
         writer: &mut (dyn AsyncWrite + Send + Unpin),
-    ) -> Result<u64, Error> {
-        let size = self.download(paths::ETCD_SNAPSHOT, Vec::new(), LONG, writer);
-        size.await.map_err(self.failed("take an etcd snapshot"))
+    ) -> Result<(), Error> {
+        let mut checksum = Checksum::default();
+        let mut writer = InspectWriter::new(writer, |bytes: &[u8]| checksum.add(bytes));
+        let size = self
+            .download(paths::ETCD_SNAPSHOT, Vec::new(), LONG, &mut writer)
+            .await;
+        let checked = size.and_then(|_| match checksum.matches() {
+            true => Ok(()),
+            false => Err(Failure::malformed(
+                "the snapshot does not end with its checksum",
+            )),
+        });
+        checked.map_err(self.failed("take an etcd snapshot"))
     }
 
     /// Uploads a snapshot for [`Client::bootstrap`], within 30 minutes.
@@ -94,5 +87,39 @@ impl Client {
         let answer = client.exchange(paths::ETCD_RECOVER, pieces.collect()).await;
         let entry = answer.and_then(|answer| only_entry::<Acknowledgement>(&answer));
         entry.map(drop).map_err(self.failed("upload a snapshot"))
+    }
+}
+
+/// The hash of a stream without its end, which should be that hash.
+#[derive(Default)]
+struct Checksum {
+    hash: Sha256,
+    end: Vec<u8>,
+}
+
+impl Checksum {
+    fn add(&mut self, bytes: &[u8]) {
+        self.end.extend(bytes);
+        let data = self.end.len().saturating_sub(Sha256::output_size());
+        self.hash.update(self.end.drain(..data));
+    }
+
+    fn matches(self) -> bool {
+        self.hash.finalize()[..] == self.end[..]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_whole_snapshot_matches_its_checksum() {
+        let whole = [&[7; 50][..], &Sha256::digest([7; 50])].concat();
+        for length in 0..=whole.len() {
+            let mut checksum = Checksum::default();
+            whole[..length].chunks(9).for_each(|it| checksum.add(it));
+            assert_eq!(checksum.matches(), length == whole.len());
+        }
     }
 }

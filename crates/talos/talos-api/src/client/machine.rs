@@ -174,12 +174,6 @@ impl Client {
         Ok(list.services.into_iter().map(service).collect())
     }
 
-    /// The disks, by the old call; [`Client::disks`] tells more.
-    pub async fn storage_disks(&self) -> Result<Vec<messages::Disk>, Error> {
-        let answer = self.ask("list the disks", paths::DISKS, Vec::new());
-        answer.await.map(|answer: messages::Disks| answer.disks)
-    }
-
     /// A new kubeconfig of an administrator, from a control plane. Needs `os:admin`.
     pub async fn kubeconfig(&self) -> Result<Zeroizing<String>, Error> {
         let action = "get a kubeconfig";
@@ -189,7 +183,7 @@ impl Client {
     }
 
     /// The content of a file. Needs `os:admin`.
-    pub async fn read_file(&self, path: &str) -> Result<Vec<u8>, Error> {
+    pub(crate) async fn read_file(&self, path: &str) -> Result<Vec<u8>, Error> {
         let path = path.to_owned();
         let request = ReadRequest { path }.encode_to_vec();
         self.bytes("read a file", paths::READ, request).await

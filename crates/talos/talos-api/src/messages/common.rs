@@ -69,7 +69,7 @@ pub struct Metadata {
 
 /// An answer that says nothing but that the call succeeded.
 #[derive(Clone, PartialEq, Message)]
-pub struct Acknowledgement {
+pub(crate) struct Acknowledgement {
     /// Its origin, if it was passed on.
     #[prost(message, optional, tag = "1")]
     pub metadata: Option<Metadata>,
@@ -145,20 +145,13 @@ pub enum ContainerdNamespace {
 /// The answer to a call of Talos without a stream: one entry for each node that was asked.
 #[derive(Clone, PartialEq, Message)]
 #[prost(skip_debug)]
-pub struct Replies<M: Message + Default> {
+pub(crate) struct Replies<M: Message + Default> {
     /// The entries.
     #[prost(message, repeated, tag = "1")]
     pub messages: Vec<M>,
 }
 
-impl<M: Message + Default> Replies<M> {
-    /// The answer of one node.
-    pub fn one(message: M) -> Self {
-        Self {
-            messages: vec![message],
-        }
-    }
-}
+impl<M: Message + Default> Replies<M> {}
 
 impl<M: Message + Default + fmt::Debug> fmt::Debug for Replies<M> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -32,7 +32,7 @@ pub struct ListRequest {
 
 /// The answer to `Get`, and a message of the stream of `List`.
 #[derive(Clone, PartialEq, Message)]
-pub struct ResourceResponse {
+pub(crate) struct ResourceResponse {
     /// The resource.
     #[prost(message, optional, tag = "1")]
     pub resource: Option<Resource>,
@@ -70,14 +70,6 @@ pub struct WatchOptions {
     /// Several changes may share a message.
     #[prost(bool, tag = "5")]
     pub aggregated: bool,
-}
-
-/// A message of the stream of `Watch`. The first is empty.
-#[derive(Clone, PartialEq, Message)]
-pub struct WatchResponse {
-    /// The changes.
-    #[prost(message, repeated, tag = "1")]
-    pub event: Vec<WatchEvent>,
 }
 
 /// A change of a resource.
@@ -170,7 +162,7 @@ pub struct Spec {
 /// The `proto_spec` of a machine configuration. `Debug` leaves it out.
 #[derive(Clone, PartialEq, Message)]
 #[prost(skip_debug)]
-pub struct MachineConfigSpec {
+pub(crate) struct MachineConfigSpec {
     /// The YAML documents.
     #[prost(bytes = "vec", tag = "1")]
     pub yaml_marshalled: Vec<u8>,

@@ -9,7 +9,7 @@ mod etcd;
 mod events;
 mod images;
 mod machine;
-pub mod paths;
+pub(crate) mod paths;
 mod storage;
 
 pub use common::*;

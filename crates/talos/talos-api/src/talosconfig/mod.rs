@@ -76,7 +76,7 @@ pub enum TalosconfigError {
 
 /// The file that talosctl reads when none is named: the first that exists of `$TALOSCONFIG`,
 /// `$TALOS_HOME/config` or else `~/.talos/config`, and `/var/run/secrets/talos.dev/config`.
-pub fn default_talosconfig() -> Option<PathBuf> {
+pub(crate) fn default_talosconfig() -> Option<PathBuf> {
     let paths = default_paths(&|name| std::env::var_os(name), std::env::home_dir());
     paths.into_iter().find(|path| path.exists())
 }
@@ -153,8 +153,7 @@ fn choose(
     name: Option<&str>,
     seen: &mut Vec<Address>,
 ) -> Result<Option<Context>, String> {
-    let text = nico_yaml::decode(bytes.to_vec()).map(Zeroizing::new);
-    let text = text.ok_or("it is neither UTF-8 nor UTF-16")?;
+    let text = Zeroizing::new(nico_yaml::decode(bytes).map_err(|it| it.to_string())?);
     let file = yaml::parse(&text)?;
     if file.get("sops").is_some() {
         return Err("it is encrypted with SOPS; decrypt it first".to_owned());

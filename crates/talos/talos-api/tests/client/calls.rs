@@ -61,16 +61,12 @@ async fn a_node_tells_what_it_is_and_what_it_runs() {
     let cards: Vec<_> = cards.map(|it| (&*it.name, it.speed_mbit)).collect();
     assert_eq!(cards, [("enp1s0", Some(2500)), ("enp2s0", None)]);
     let system_disk = client.system_disk().await.unwrap().unwrap();
-    let (disks, old) = (
-        client.disks().await.unwrap(),
-        client.storage_disks().await.unwrap(),
-    );
+    let disks = client.disks().await.unwrap();
     let disk = disks
         .iter()
         .find(|disk| disk.dev_path == system_disk)
         .unwrap();
-    let old = old.iter().find(|disk| disk.system_disk).unwrap();
-    assert_eq!((&disk.serial, disk.size), (&old.serial, old.size));
+    assert!(!disk.serial.is_empty() && disk.size > 0, "{disk:?}");
     let system = client.system_information().await.unwrap().unwrap();
     assert!(system.serial_number.starts_with("SB-"), "{system:?}");
     assert!(
@@ -230,7 +226,7 @@ async fn an_old_node_gets_the_old_calls_and_tells_a_refusal_only_as_an_event() {
 }
 
 #[tokio::test]
-async fn etcd_is_read_handed_over_saved_and_left() {
+async fn etcd_is_read_handed_over_saved_and_shrunk() {
     let lab = Lab::start(Options::new("1.13", 3, 1)).await;
     let (first, second) = (lab.client("cp-1"), lab.client("cp-2"));
     lab.cluster.move_leader("cp-1");
@@ -250,9 +246,10 @@ async fn etcd_is_read_handed_over_saved_and_left() {
     assert_eq!(alarms, [(id("cp-3"), AlarmType::Nospace)]);
     lab.cluster.cure("cp-3", &Defect::EtcdAlarm);
 
-    let snapshot = first.etcd_snapshot().await.unwrap();
+    let mut snapshot = Vec::new();
+    first.etcd_snapshot(&mut snapshot).await.unwrap();
     second.etcd_recover(&snapshot).await.unwrap();
-    second.etcd_leave_cluster().await.unwrap();
+    first.etcd_remove_member(id("cp-2")).await.unwrap();
     first.etcd_remove_member(id("cp-3")).await.unwrap();
     assert_eq!(lab.cluster.etcd().voters, ["cp-1"]);
 }

@@ -6,6 +6,9 @@
 
 use std::collections::BTreeSet;
 
+use nico_yaml as yaml;
+use nico_yaml::{Node, Value};
+
 use super::effect::{Effect, READ_BY_UPGRADES};
 use super::{Difference, compare, is_within, tree};
 use crate::configuration::Configuration;
@@ -13,7 +16,6 @@ use crate::configuration::network::is_link_document;
 use crate::path::Path;
 use crate::secrecy;
 use crate::version::Version;
-use crate::yaml::{self, Node, Value};
 
 /// One line of a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,11 +1,11 @@
 //! The effect of a change on a node. Paths are those of the one form.
 
+use nico_yaml::Node;
 use serde::Serialize;
 
 use crate::path::{Path, is_among};
 use crate::role::Component;
 use crate::version::Version;
-use crate::yaml::Node;
 
 /// What a change takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]

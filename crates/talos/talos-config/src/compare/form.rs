@@ -4,6 +4,9 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use nico_yaml as yaml;
+use nico_yaml::{Node, Value};
+
 use super::links::{self, Alias};
 use super::translate::translate;
 use super::tree::{self, PRESENCE};
@@ -13,7 +16,6 @@ use crate::path::{Path, is_among};
 use crate::schema::{self, Shape};
 use crate::selector;
 use crate::version::Version;
-use crate::yaml::{self, Node, Value};
 
 /// Fields that are the same when they are missing as when they have this value.
 const DEFAULTS: &[(&str, &[&str])] = &[
@@ -211,25 +213,9 @@ fn respelled(text: &str, path: &Path) -> String {
     }
 }
 
-/// The length of one of Go's durations, such as `1m30s`.
-fn nanoseconds(text: &str) -> Option<f64> {
-    let is_number = |sign: char| sign.is_ascii_digit() || sign == '.';
-    let mut rest = text;
-    let mut total = 0.0;
-    while !rest.is_empty() {
-        let (number, tail) = rest.split_at(rest.find(|sign| !is_number(sign))?);
-        let (unit, tail) = tail.split_at(tail.find(is_number).unwrap_or(tail.len()));
-        let unit = match unit {
-            "ns" => 1.0,
-            "us" | "µs" => 1e3,
-            "ms" => 1e6,
-            "s" => 1e9,
-            "m" => 60e9,
-            "h" => 3600e9,
-            _ => return None,
-        };
-        total += number.parse::<f64>().ok()? * unit;
-        rest = tail;
-    }
-    (!text.is_empty()).then_some(total.round())
+/// The length of one of Go's durations, such as `1m30s`. A number without a unit is none.
+fn nanoseconds(text: &str) -> Option<u128> {
+    let duration: kube_core::Duration = text.parse().ok()?;
+    (text.ends_with(char::is_alphabetic) && !duration.is_negative())
+        .then(|| std::time::Duration::from(duration).as_nanos())
 }

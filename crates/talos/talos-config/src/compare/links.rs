@@ -2,10 +2,11 @@
 //!
 //! A field without an equal moves along under its old name, and is compared like any other.
 
+use nico_yaml::{Node, Value};
+
 use super::tree::{PRESENCE, add, presence, shift, take_all, take_items};
 use crate::configuration::Configuration;
 use crate::selector;
-use crate::yaml::{Node, Value};
 
 /// A name for the link that an expression selects.
 #[derive(Clone)]
@@ -72,7 +73,7 @@ fn expression(selector: &Node) -> String {
     selector::expression(selector).unwrap_or_else(|| {
         let mut selector = selector.clone();
         selector.sort();
-        crate::yaml::write_flow(&selector)
+        nico_yaml::write_flow(&selector)
     })
 }
 

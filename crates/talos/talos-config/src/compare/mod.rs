@@ -16,6 +16,8 @@ mod tree;
 use std::collections::BTreeSet;
 use std::fmt;
 
+use nico_yaml as yaml;
+use nico_yaml::{Node, Origin, Value};
 use serde::Serialize;
 
 use crate::compatibility::NEWEST;
@@ -24,8 +26,6 @@ use crate::image::Reference;
 use crate::path::Path;
 use crate::schematic::sha256;
 use crate::version::Version;
-use crate::yaml::Origin;
-use crate::yaml::{self, Node, Value};
 use form::{Form, Leaf};
 use tree::PRESENCE;
 

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeSet;
 
+use nico_yaml::Node;
+
 use super::effect::WITHOUT_REBOOT;
 use super::form::canonical;
 use crate::configuration::Configuration;
@@ -12,7 +14,6 @@ use crate::document::LEGACY;
 use crate::path::Path;
 use crate::schema::Shape;
 use crate::version::Version;
-use crate::yaml::Node;
 
 /// The fields for which this Talos would refuse `wanted` without a reboot; none from 1.14 on.
 pub fn reboot_reasons(

@@ -1,8 +1,9 @@
 //! All documents in one tree, whose values remember how they were spelled while they are moved.
 
+use nico_yaml::{Node, Value};
+
 use crate::configuration::Configuration;
 use crate::path::{Path, is_among, labelled};
-use crate::yaml::{Node, Value};
 use crate::{secrecy, secrets};
 
 /// The key that says that a document is there.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 
+use nico_yaml::{Node, Value};
 use serde::Serialize;
 
 use super::{Configuration, split};
@@ -11,7 +12,6 @@ use crate::image::{Installer, Reference};
 use crate::path::is_among;
 use crate::role::{Component, Role};
 use crate::version::Version;
-use crate::yaml::{Node, Value};
 use crate::{secrets, selector};
 
 /// Documents that may give a link addresses.
@@ -193,7 +193,7 @@ impl Configuration {
 
     /// Sets the image of a component, unless it is disabled or not configured on this role.
     /// True if anything changed.
-    pub fn set_image(&mut self, component: Component, image: &str) -> bool {
+    pub(crate) fn set_image(&mut self, component: Component, image: &str) -> bool {
         self.is_enabled(component) && self.set(&self.field_of(component, "image"), image)
     }
 

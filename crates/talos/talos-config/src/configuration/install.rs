@@ -1,7 +1,8 @@
 //! What the installer takes from a configuration: the disk and the kernel arguments.
 
+use nico_yaml::{Error, Node};
+
 use super::Configuration;
-use crate::yaml::{Error, Node};
 
 /// The patterns of `machine.install.diskSelector`, and the fields of a disk that they test.
 const PATTERNS: [(&str, &str); 6] = [

@@ -10,13 +10,14 @@ mod validate;
 
 use std::fmt;
 
+use nico_yaml as yaml;
+use nico_yaml::{Error, Node, Origin};
+
 use crate::document::{Document, LEGACY};
 use crate::path::Path;
 use crate::schema;
 use crate::secrecy::{self, redact};
 use crate::version::Version;
-use crate::yaml::{self, Node};
-use crate::yaml::{Error, Origin};
 
 pub use fields::InstallDisk;
 

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use nico_yaml::Node;
+
 use super::Configuration;
 use super::fields::LINKS;
 use crate::document::Document;
 use crate::path::is_among;
-use crate::yaml::Node;
 
 const DHCP_CLIENTS: &str = "DHCPv4Config DHCPv6Config";
 

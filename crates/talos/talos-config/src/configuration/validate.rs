@@ -2,6 +2,8 @@
 //!
 //! These are the ones that come from moving between versions. The node checks much more.
 
+use nico_yaml::{Error, Node};
+
 use super::Configuration;
 use crate::document::Document;
 use crate::image::Installer;
@@ -9,8 +11,6 @@ use crate::path::{Path, is_among};
 use crate::role::Role;
 use crate::schema::{self, Shape};
 use crate::version::Version;
-use crate::yaml::Error;
-use crate::yaml::Node;
 
 /// Documents, and the old fields that must not stand beside them (`V1Alpha1ConflictValidate`).
 /// A field with `?` may be there if it is empty or false.

@@ -143,14 +143,13 @@ pub(crate) fn audit_policy() -> Json {
     json!({"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [{"level": "Metadata"}]})
 }
 
-/// The host of a URL, without brackets.
-pub(crate) fn host(url: &str) -> &str {
-    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
-    match rest.strip_prefix('[') {
-        Some(address) => address.split(']').next(),
-        None => rest.split([':', '/']).next(),
-    }
-    .unwrap_or(rest)
+/// The host of a URL, without brackets. Its capital letters stay, as in Talos.
+pub(crate) fn host(url: &str) -> String {
+    let uri = url.parse::<http::Uri>().unwrap_or_default();
+    uri.host()
+        .unwrap_or(url)
+        .trim_matches(['[', ']'])
+        .to_owned()
 }
 
 pub(super) const EXCLUDED_FROM_LOAD_BALANCERS: &str =

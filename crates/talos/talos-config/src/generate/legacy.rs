@@ -113,7 +113,7 @@ fn control_plane_sections(input: &Input) -> Json {
     let up_to_1_11 = (!input.talos.is_from(12)).then_some(true);
     let mut names = input.api_server_sans.clone();
     if up_to_1_11.is_some() {
-        names.insert(0, host(&input.endpoint).to_owned());
+        names.insert(0, host(&input.endpoint));
     }
     let (encryption, key) = match &secrets.encryption {
         Encryption::Secretbox(key) => ("secretboxEncryptionSecret", key),

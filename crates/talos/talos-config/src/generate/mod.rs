@@ -7,12 +7,12 @@ mod documents;
 mod input;
 mod legacy;
 
+use nico_yaml::{Node, Value};
 use serde_json::Value as Json;
 
 use crate::configuration::Configuration;
 use crate::document::Document;
 use crate::role::Role;
-use crate::yaml::{Node, Value};
 
 pub(crate) use input::{CONTROL_PLANE, DISCOVERY_SERVICE, audit_policy, host};
 pub use input::{Cni, Input};

@@ -1,5 +1,8 @@
 //! The merge patch that does what a JSON patch would, for configurations where Talos takes none.
 
+use nico_yaml as yaml;
+use nico_yaml::{Error, Node, Origin, Value};
+
 use super::merge;
 use super::operations::{self, Operation};
 use crate::configuration::Configuration;
@@ -7,8 +10,6 @@ use crate::document::Document;
 use crate::path::Path;
 use crate::schema::{self, Shape};
 use crate::secrecy;
-use crate::yaml::{self, Node, Value};
-use crate::yaml::{Error, Origin};
 
 pub(super) fn refusal(
     configuration: &Configuration,

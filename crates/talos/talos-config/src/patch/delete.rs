@@ -1,10 +1,10 @@
 //! `$patch: delete`, for a document, a key or the item of a list.
 
+use nico_yaml::{Error, Node, Origin, Value};
+
 use crate::document::Document;
 use crate::path::Path;
 use crate::schema::{self, Shape};
-use crate::yaml::{Error, Origin};
-use crate::yaml::{Node, Value};
 
 #[derive(Clone)]
 pub(super) struct Deletion {

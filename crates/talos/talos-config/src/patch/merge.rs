@@ -1,9 +1,9 @@
 //! The strategic merge, by the rules of `pkg/machinery/config/merge` and the `Merge` methods of the types.
 
+use nico_yaml::{Error, Node, Value};
+
 use crate::path::Path;
 use crate::schema::{self, Shape};
-use crate::yaml::Error;
-use crate::yaml::{Node, Value};
 
 /// URLs, which Go merges part by part like any struct.
 const URLS: &[&str] = &[

@@ -13,9 +13,9 @@ use std::fmt;
 use crate::configuration::Configuration;
 use crate::document::Document;
 use crate::schema::{self, Shape};
-use crate::yaml::{self, Node, Value};
-use crate::yaml::{Error, Origin};
 use delete::Deletion;
+use nico_yaml as yaml;
+use nico_yaml::{Error, Node, Origin, Value};
 use operations::Operation;
 
 /// A strategic merge patch or a JSON patch (RFC 6902). `Debug` shows its origin alone.

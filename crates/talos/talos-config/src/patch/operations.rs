@@ -1,10 +1,10 @@
 //! JSON patches (RFC 6902), with the liberties of the library that Talos uses: an index may count
 //! from the end, and `replace` adds a key that is missing.
 
+use nico_yaml::{Error, Node, Value};
+
 use crate::document::Document;
 use crate::path::is_among;
-use crate::yaml::Error;
-use crate::yaml::{Node, Value};
 
 #[derive(Clone)]
 pub(super) struct Operation {

@@ -1,6 +1,7 @@
 //! Patches, against `talosctl machineconfig patch`, and their errors.
 
-use nico_talos_config::{Configuration, Error, Origin, Patch};
+use nico_talos_config::{Configuration, Patch};
+use nico_yaml::{Error, Origin};
 use serde_json::json;
 
 use crate::fixtures::{control_plane, patch, patched, with_api_version};

@@ -1,6 +1,7 @@
 //! Laws that hold for any values, also for those that no Talos would take.
 
-use nico_talos_config::{Component, Configuration, Origin, Patch, compare};
+use nico_talos_config::{Component, Configuration, Patch, compare};
+use nico_yaml::Origin;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 

@@ -1,10 +1,10 @@
 //! The fields of `talconfig.yaml` that go into the document `v1alpha1`, as small patches.
 
 use nico_talos_config::{Cni, Configuration, Input, Role, Secrets, Version};
+use nico_template::Context;
 
 use crate::error::Error;
 use crate::node::Cluster;
-use crate::template::{self, Context};
 use crate::yaml::{self, Checked as _, Value, Yaml};
 
 /// The input of Talos' own generation.
@@ -150,7 +150,7 @@ pub(super) fn labels(
                 let Some(context) = &mut context else {
                     continue;
                 };
-                text = template::expand(&text, &value.place(), context)?.text;
+                text = nico_template::expand(&text, &value.place(), context)?.text;
             }
             let label = value.with_fields(vec![(name, Some(value.with_text(text)))]);
             parts.push(label.under(&path));

@@ -16,12 +16,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use nico_talos_config::{Configuration, Role, Schematic, Series, Version, generate};
+use nico_template::{Context, Memory, Value as Typed};
 
 use crate::error::Error;
 use crate::files::Files;
 use crate::node::{Cluster, Node};
 use crate::secrets_file::{self, SecretsFile};
-use crate::template::{self, Context, Memory, Value as Typed};
 use crate::unknown;
 use crate::yaml::{self, Checked as _, Value, Yaml};
 use patches::Source;
@@ -352,7 +352,7 @@ fn installer(
     context.data = Typed::record("talos.installerTmpl", fields, []);
     let default = node.with_text(INSTALLER);
     let template = factory.field("installerURLTmpl").unwrap_or(&default);
-    let image = template::expand(template.as_text()?, &template.place(), context)?;
+    let image = nico_template::expand(template.as_text()?, &template.place(), context)?;
     Ok(node
         .field("schematic")
         .unwrap_or(node)

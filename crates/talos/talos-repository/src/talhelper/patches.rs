@@ -1,11 +1,12 @@
 //! Patches and file contents of talhelper: inline, or `@path`.
 
-use nico_talos_config::{Origin, Patch};
+use nico_talos_config::Patch;
+use nico_template::Context;
+use nico_yaml::Origin;
 
 use super::variables::Variables;
 use crate::error::Error;
 use crate::files::{Content, Files};
-use crate::template::{self, Context};
 use crate::yaml::{self, Checked as _, Value, Yaml};
 
 /// A patch before templates and variables, which may differ between nodes.
@@ -75,14 +76,18 @@ impl Source {
                 return Ok(Patch::from_documents(documents)?.secret());
             }
         };
-        let expanded = template::expand(text, &start, context)?;
+        let expanded = nico_template::expand(text, &start, context)?;
         let text = match variables {
             Some(variables) => variables
                 .in_file(&expanded.text, &start.file, &mut context.secrets)
-                .map_err(|error| expanded.located(error))?,
+                .map_err(|error| crate::template::located(&expanded, error))?,
             None => expanded.text.clone(),
         };
-        Ok(Patch::from_documents(expanded.parse(&text, &start.file)?)?)
+        Ok(Patch::from_documents(crate::template::parse(
+            &expanded,
+            &text,
+            &start.file,
+        )?)?)
     }
 }
 
@@ -113,7 +118,7 @@ fn is_empty(text: &str) -> bool {
 /// Runs the template in a decrypted value. An error does not quote it.
 fn expand_secret(node: &mut Yaml, context: &mut Context<'_>) -> Result<(), Error> {
     if let Some(text) = node.text().filter(|text| text.contains("{{")) {
-        let expanded = template::expand(text, &node.place(), context);
+        let expanded = nico_template::expand(text, &node.place(), context);
         let expanded = expanded.map_err(|_| node.unsupported("the template in this value"))?;
         *node = node.with_text(expanded.text);
     }

@@ -5,9 +5,8 @@ use std::sync::LazyLock;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use nico_talos_config::Configuration;
+use nico_template::{Context, Value, element_type, nanoseconds};
 use serde_json::{Value as Json, json};
-
-use crate::template::{Context, Value, element_type, nanoseconds};
 
 const MAP: &str = "map[string]interface {}";
 const ARGUMENTS: &str = "map[string][]string";
@@ -110,16 +109,16 @@ fn decoded(text: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use nico_talos_config::Origin;
+    use nico_yaml::Origin;
 
     use super::*;
-    use crate::template::{Memory, expand};
+    use nico_template::{Memory, expand};
 
     #[test]
     fn every_listed_method_uses_fields_and_methods_that_exist() {
         let (memory, environment) = (Memory::default(), Default::default());
         let mut tried = 0;
-        for row in include_str!("../template/methods.txt").lines() {
+        for row in nico_template::METHODS.lines() {
             let method = row.split(' ').next().unwrap().rsplit_once('.');
             let Some((kind, name)) = method.filter(|it| TYPES.contains_key(it.0)) else {
                 continue;

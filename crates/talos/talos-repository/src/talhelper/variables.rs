@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use nico_talos_config::Origin;
+use nico_yaml::Origin;
 
 use crate::error::Error;
 use crate::files::Files;

@@ -15,12 +15,12 @@ use std::sync::Arc;
 use nico_talos_config::{
     Configuration, Input, Installer, Role, Schematic, Series, Version, generate,
 };
+use nico_template::{Context, Memory, Value as Typed};
 
 use crate::error::Error;
 use crate::files::Files;
 use crate::node::{Cluster, Node};
 use crate::secrets_file::SecretsFile;
-use crate::template::{Context, Memory, Value as Typed};
 use crate::unknown;
 use crate::yaml::{self, Checked as _, Value, Yaml};
 use sources::{Source, documents, is_empty};

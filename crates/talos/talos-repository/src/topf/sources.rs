@@ -3,12 +3,12 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use nico_talos_config::Origin;
+use nico_template::Context;
+use nico_yaml::Origin;
 
 use super::programs;
 use crate::error::Error;
 use crate::files::Files;
-use crate::template::{self, Context};
 use crate::yaml::{Value, Yaml};
 
 /// The limit for folders in folders, which links could make endless.
@@ -35,8 +35,8 @@ impl Source {
         match self {
             Self::Documents(documents, _) => Ok(documents.clone()),
             Self::Template(name, text) => {
-                let expanded = template::expand(text, &Origin::new(name, 1), context)?;
-                expanded.parse(&expanded.text, name)
+                let expanded = nico_template::expand(text, &Origin::new(name, 1), context)?;
+                crate::template::parse(&expanded, &expanded.text, name)
             }
         }
     }

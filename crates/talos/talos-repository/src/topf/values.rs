@@ -3,10 +3,10 @@
 use std::net::IpAddr;
 
 use nico_talos_config::Version;
+use nico_template::{Value as Typed, timestamp};
 
 use super::{Entry, Topf};
 use crate::error::Error;
-use crate::template::{Value as Typed, timestamp};
 use crate::yaml::{Checked as _, Value, Yaml};
 
 const MAP: &str = "map[string]interface {}";

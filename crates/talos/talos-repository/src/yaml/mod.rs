@@ -2,8 +2,9 @@
 //!
 //! Values that are made from others take their place, so that a patch still points at the line to edit.
 
-use nico_talos_config::{Origin, Patch, Version};
-use nico_yaml::{self as yaml, scalar};
+use nico_talos_config::{Patch, Version};
+use nico_yaml as yaml;
+use nico_yaml::{Origin, scalar};
 
 use crate::error::Error;
 

@@ -4,8 +4,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use nico_sops::Keys;
 use nico_talos_config::{Configuration, Version, compare};
-use nico_talos_repository::{Keys, Repository};
+use nico_talos_repository::Repository;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -142,14 +143,14 @@ pub(crate) fn data(name: &str) -> String {
 
 /// The public key of a key in the test data.
 pub(crate) fn recipient(key: &str) -> String {
-    let identity = nico_talos_repository::sops::Identity::parse(&data(key));
+    let identity = nico_sops::Identity::parse(&data(key));
     identity.unwrap().recipient().to_owned()
 }
 
 /// The plain text of the secrets in the test data.
 pub(crate) fn plain_secrets() -> String {
     let keys = Keys::from_text(&data("classic.key"));
-    let documents = nico_talos_repository::sops::decrypt(&data("talsecret.sops.yaml"), "", &keys);
+    let documents = nico_sops::decrypt(&data("talsecret.sops.yaml"), "", &keys);
     documents.unwrap().unwrap()[0].to_string()
 }
 

@@ -3,7 +3,9 @@
 use std::fs;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use nico_talos_repository::{Keys, Repository, sops};
+use nico_sops as sops;
+use nico_sops::Keys;
+use nico_talos_repository::Repository;
 use rsa::pkcs1::DecodeRsaPrivateKey as _;
 use rsa::traits::PublicKeyParts as _;
 use serde_json::Value;

@@ -1,7 +1,8 @@
 //! A repository for topf, in the manner of onedr0p/cluster-template.
 
+use nico_sops::Keys;
 use nico_talos_config::{Configuration, Role, Schematic};
-use nico_talos_repository::{Disk, Keys, Repository, Tool};
+use nico_talos_repository::{Disk, Repository, Tool};
 use serde_json::json;
 
 use crate::folder::{

@@ -25,7 +25,7 @@ pub use snapshot::{Backups, Snapshots};
 ///
 /// # Errors
 /// If the call fails; [`Error::outcome`] tells how.
-pub async fn perform(
+pub(crate) async fn perform(
     observer: &mut Observer,
     backups: &Backups,
     request: &Request,

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use nico_runtime::files::PARTIAL;
+use nico_files::PARTIAL;
 use nico_talos_api::Client;
 use nico_talos_repository::Encryption;
 use tokio::io::AsyncWrite;
@@ -50,7 +50,7 @@ impl Snapshots {
                 .encrypt(file.map_err(failed)?)
                 .map_err(failed)?,
         );
-        client.etcd_snapshot_into(&mut writer).await?;
+        client.etcd_snapshot(&mut writer).await?;
         let file = writer.0.finish().map_err(failed)?;
         file.as_file().sync_all().map_err(failed)?;
         file.persist(&path).map_err(|error| failed(error.error))?;

@@ -10,7 +10,7 @@ const NAME: &str = "nico-talos";
 
 /// Reasons for not having the Lease.
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
+pub(crate) enum Error {
     /// Its holder renews it.
     #[error("{0} is already working on this cluster (Lease {NAMESPACE}/{NAME})")]
     Held(String),

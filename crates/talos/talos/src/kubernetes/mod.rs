@@ -1,9 +1,9 @@
 //! The Kubernetes API of a Talos cluster. It is reached at the control planes themselves, since the
 //! virtual IP moves whenever its holder reboots or restarts its API server.
 
-pub mod lease;
-pub mod manifests;
-pub mod nodes;
+pub(crate) mod lease;
+pub(crate) mod manifests;
+pub(crate) mod nodes;
 pub mod preflight;
 
 use std::collections::BTreeMap;

@@ -28,7 +28,7 @@ pub(super) fn of(
     node: &Node,
     reading: &Reading,
     active: &str,
-) -> Result<Comparison, nico_talos_config::Error> {
+) -> Result<Comparison, nico_yaml::Error> {
     let talos = reading.host.version;
     let active = Configuration::parse(active, "the active configuration")?;
     let next_boot = reading.next_boot();

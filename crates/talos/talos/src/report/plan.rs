@@ -63,7 +63,7 @@ pub fn lines(plan: &Plan, width: usize) -> Vec<Line> {
 }
 
 /// A text with only the beginnings of the ids of schematics, which fill lines in the names of images.
-pub fn short_ids(text: &str) -> String {
+pub(crate) fn short_ids(text: &str) -> String {
     let is_id = |part: &str| part.len() == 64 && part.bytes().all(|it| it.is_ascii_hexdigit());
     let parts = text.split('/').map(|part| match part.split_once(':') {
         Some((id, rest)) if is_id(id) => format!("{}:{rest}", abbreviated(id)),

@@ -120,15 +120,10 @@ fn get(path: String) -> Result<Request<Vec<u8>>, AskError> {
 fn unread(layer: Layer, what: &str, failed: &[(String, AskError)]) -> Option<Unread> {
     const NAMED: usize = 3;
     let (_, why) = failed.first()?;
-    let names: Vec<&str> = failed.iter().map(|(name, _)| name.as_str()).collect();
-    let named = names[..names.len().min(NAMED)].join(", ");
-    let more = match names.len().saturating_sub(NAMED) {
-        0 => String::new(),
-        more => format!(" and {more} more"),
-    };
+    let named = nico_terminal::text::list(failed.iter().map(|(name, _)| name), NAMED);
     Some(Unread {
         layer,
-        what: format!("{what} {named}{more}"),
+        what: format!("{what} {named}"),
         why: why.to_string(),
     })
 }

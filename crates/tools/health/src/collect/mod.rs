@@ -6,7 +6,7 @@
 
 mod deep;
 mod discovery;
-pub mod list;
+pub(crate) mod list;
 pub mod talos;
 
 use std::sync::Arc;

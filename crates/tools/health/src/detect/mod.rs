@@ -125,7 +125,7 @@ impl Context<'_> {
     }
 
     /// Whether something happened within a threshold.
-    pub fn is_recent(&self, when: Option<Timestamp>, threshold: Span) -> bool {
+    pub(crate) fn is_recent(&self, when: Option<Timestamp>, threshold: Span) -> bool {
         when.is_some_and(|when| self.age(when) <= threshold.0)
     }
 }
@@ -172,7 +172,7 @@ impl Issue {
     }
 
     /// Objects that may be the reason, the likeliest first.
-    pub fn suspects(&mut self, suspects: impl IntoIterator<Item = ObjectRef>) -> &mut Self {
+    pub(crate) fn suspects(&mut self, suspects: impl IntoIterator<Item = ObjectRef>) -> &mut Self {
         self.suspects.extend(suspects);
         self
     }

@@ -223,7 +223,7 @@ const UNDER_WAY: [&str; 2] = ["Progressing", "HealthCheckCanceled"];
 const WITHOUT_SOURCE: [&str; 3] = ["ArtifactFailed", "SourceNotReady", "NoSourceArtifact"];
 
 /// Whether a condition Ready says neither that an object is ready nor that it fails.
-pub fn is_under_way(ready: &Condition) -> bool {
+pub(crate) fn is_under_way(ready: &Condition) -> bool {
     ready.status == "Unknown" || ready.is_false() && UNDER_WAY.contains(&ready.reason.as_str())
 }
 
@@ -235,7 +235,7 @@ fn lacks_source(ready: &Condition) -> bool {
 
 /// Whether nothing is wrong with an object but that its source is being fetched, or was a moment
 /// ago. `patience` is how long that may take. `find` gives the object of a name.
-pub fn awaits_source<'a>(
+pub(crate) fn awaits_source<'a>(
     object: &dyn FluxObject,
     find: &dyn Fn(&ObjectRef) -> Option<&'a dyn FluxObject>,
     now: Timestamp,
@@ -339,7 +339,7 @@ impl Kustomization {
 
 impl HelmRelease {
     /// The HelmChart or OCIRepository that it installs.
-    pub fn chart_source(&self) -> Option<ObjectRef> {
+    pub(crate) fn chart_source(&self) -> Option<ObjectRef> {
         if let Some(reference) = &self.spec.chart_ref {
             return Some(reference.of(&self.metadata.namespace));
         }

@@ -166,7 +166,7 @@ impl Metadata {
     }
 
     /// When somebody wrote the object itself last, as far as that is known.
-    pub fn changed_at(&self) -> Option<Timestamp> {
+    pub(crate) fn changed_at(&self) -> Option<Timestamp> {
         let writers = self.managed_fields.iter();
         writers
             .filter(|written| written.subresource.is_empty())
@@ -176,7 +176,7 @@ impl Metadata {
     }
 
     /// When `spec.suspend` was written last, as far as that is known.
-    pub fn suspended_at(&self) -> Option<Timestamp> {
+    pub(crate) fn suspended_at(&self) -> Option<Timestamp> {
         let writers = self.managed_fields.iter();
         writers
             .filter(|written| written.fields.spec.suspend.is_some())
@@ -192,7 +192,7 @@ impl Condition {
     }
 
     /// Whether it surely does not hold.
-    pub fn is_false(&self) -> bool {
+    pub(crate) fn is_false(&self) -> bool {
         self.status == "False"
     }
 
@@ -211,7 +211,7 @@ impl Condition {
 }
 
 /// What matters of the output of a tool: its first line and its last error, or its last line.
-pub fn gist(text: &str) -> String {
+pub(crate) fn gist(text: &str) -> String {
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     let lines: Vec<&str> = lines.collect();
     let errors = lines.iter().rev().find(|line| line.starts_with("error"));

@@ -8,16 +8,16 @@ use super::meta::{Condition, Metadata, Nothing, Object, null_is_default};
 use super::node::ServiceReference;
 
 /// A Service.
-pub type Service = Object<ServiceSpec, Nothing>;
+pub(crate) type Service = Object<ServiceSpec, Nothing>;
 
 /// An Ingress.
-pub type Ingress = Object<IngressSpec, IngressStatus>;
+pub(crate) type Ingress = Object<IngressSpec, IngressStatus>;
 
 /// A Gateway.
-pub type Gateway = Object<Nothing, GatewayStatus>;
+pub(crate) type Gateway = Object<Nothing, GatewayStatus>;
 
 /// An HTTPRoute.
-pub type HttpRoute = Object<RouteSpec, RouteStatus>;
+pub(crate) type HttpRoute = Object<RouteSpec, RouteStatus>;
 
 /// What is behind a Service.
 #[derive(Clone, Debug, Default, Deserialize)]

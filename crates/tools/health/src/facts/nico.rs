@@ -9,13 +9,13 @@ use serde::Deserialize;
 use super::meta::{Condition, Object, condition, null_is_default};
 
 /// A Machine.
-pub type Machine = Object<MachineSpec, NicoStatus>;
+pub(crate) type Machine = Object<MachineSpec, NicoStatus>;
 
 /// A NixosConfiguration.
-pub type Configuration = Object<ConfigurationSpec, NicoStatus>;
+pub(crate) type Configuration = Object<ConfigurationSpec, NicoStatus>;
 
 /// A KubernetesCluster.
-pub type Cluster = Object<ClusterSpec, NicoStatus>;
+pub(crate) type Cluster = Object<ClusterSpec, NicoStatus>;
 
 /// A computer.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -116,7 +116,7 @@ pub struct EtcdMember {
 
 impl<P> Object<P, NicoStatus> {
     /// Whether the controller has seen the newest spec.
-    pub fn is_observed(&self) -> bool {
+    pub(crate) fn is_observed(&self) -> bool {
         self.metadata.generation.unwrap_or(0) <= self.status.observed_generation.unwrap_or(i64::MAX)
     }
 }
@@ -135,13 +135,13 @@ impl Cluster {
     }
 
     /// The condition `EtcdHealthy`, if it says that etcd has lost its quorum.
-    pub fn lost_quorum(&self) -> Option<&Condition> {
+    pub(crate) fn lost_quorum(&self) -> Option<&Condition> {
         condition(&self.status.conditions, ETCD_HEALTHY)
             .filter(|etcd| etcd.is_false() && etcd.has_reason(&[ClusterReason::EtcdQuorumLost]))
     }
 
     /// Whether the machine is one of this cluster's control planes.
-    pub fn has_control_plane(&self, machine: &Machine) -> bool {
+    pub(crate) fn has_control_plane(&self, machine: &Machine) -> bool {
         let metadata = &machine.metadata;
         metadata.namespace == self.metadata.namespace
             && metadata.label(labels::CLUSTER) == Some(self.metadata.name.as_str())
@@ -151,14 +151,14 @@ impl Cluster {
 
 impl Configuration {
     /// Whether nothing more is tried, or a rollout failed on it.
-    pub fn is_given_up(&self) -> bool {
+    pub(crate) fn is_given_up(&self) -> bool {
         let stalled = condition(&self.status.conditions, "Stalled");
         let failed = NodeChange::in_annotations(&self.metadata.annotations).failure;
         stalled.is_some_and(Condition::is_true) || failed.is_some()
     }
 
     /// Whether its machine is being changed now, and may restart for that.
-    pub fn is_changing_its_machine(&self) -> bool {
+    pub(crate) fn is_changing_its_machine(&self) -> bool {
         let is_taken = NodeChange::in_annotations(&self.metadata.annotations)
             .changing_since
             .is_some();
@@ -168,7 +168,7 @@ impl Configuration {
     }
 
     /// Whether it is on its way to what it should be.
-    pub fn is_under_way(&self) -> bool {
+    pub(crate) fn is_under_way(&self) -> bool {
         const REASONS: &[Reason] = &[
             Reason::Pending,
             Reason::InProgress,

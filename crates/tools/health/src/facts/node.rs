@@ -157,7 +157,7 @@ pub struct ServiceReference {
 
 impl Event {
     /// When it happened last.
-    pub fn last_seen(&self) -> Option<Timestamp> {
+    pub(crate) fn last_seen(&self) -> Option<Timestamp> {
         let series = self.series.as_ref();
         let again = series.and_then(|series| series.last_observed_time);
         again.or(self.last_timestamp).or(self.event_time)

@@ -11,25 +11,25 @@ use super::meta::{Condition, Nothing, Object, null_is_default};
 use super::node::Conditions;
 
 /// A PersistentVolumeClaim.
-pub type Claim = Object<ClaimSpec, ClaimStatus>;
+pub(crate) type Claim = Object<ClaimSpec, ClaimStatus>;
 
 /// A volume of Longhorn.
-pub type LonghornVolume = Object<Nothing, LonghornStatus>;
+pub(crate) type LonghornVolume = Object<Nothing, LonghornStatus>;
 
 /// A Certificate of cert-manager.
-pub type Certificate = Object<CertificateSpec, CertificateStatus>;
+pub(crate) type Certificate = Object<CertificateSpec, CertificateStatus>;
 
 /// An Issuer or ClusterIssuer of cert-manager.
-pub type Issuer = Object<Nothing, Conditions>;
+pub(crate) type Issuer = Object<Nothing, Conditions>;
 
 /// An Order or Challenge of cert-manager.
-pub type AcmeStep = Object<AcmeSpec, AcmeStatus>;
+pub(crate) type AcmeStep = Object<AcmeSpec, AcmeStatus>;
 
 /// A SecretStore or ClusterSecretStore.
-pub type SecretStore = Object<StoreSpec, Conditions>;
+pub(crate) type SecretStore = Object<StoreSpec, Conditions>;
 
 /// An ExternalSecret.
-pub type ExternalSecret = Object<ExternalSecretSpec, ExternalSecretStatus>;
+pub(crate) type ExternalSecret = Object<ExternalSecretSpec, ExternalSecretStatus>;
 
 /// A StorageClass.
 #[derive(Clone, Debug, Default, Deserialize)]

@@ -9,7 +9,7 @@ use super::meta::{Condition, Object, condition, null_is_default};
 use super::scheduling::{Container, Toleration};
 
 /// A Pod.
-pub type Pod = Object<PodSpec, PodStatus>;
+pub(crate) type Pod = Object<PodSpec, PodStatus>;
 
 /// What a Pod is to be.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -168,7 +168,7 @@ impl Pod {
     }
 
     /// Since when it is not ready; when it was never, since it was made.
-    pub fn not_ready_since(&self) -> Option<Timestamp> {
+    pub(crate) fn not_ready_since(&self) -> Option<Timestamp> {
         let ready = condition(&self.status.conditions, "Ready");
         ready
             .filter(|ready| !ready.is_true())
@@ -184,13 +184,20 @@ impl Pod {
     }
 
     /// Whether the labels of the Pod are what a Service selects.
-    pub fn is_selected_by(&self, namespace: &str, selector: &BTreeMap<String, String>) -> bool {
+    pub(crate) fn is_selected_by(
+        &self,
+        namespace: &str,
+        selector: &BTreeMap<String, String>,
+    ) -> bool {
         self.metadata.namespace == namespace && is_selected(&self.metadata.labels, selector)
     }
 }
 
 /// Whether labels have all that a selector wants. An empty selector selects nothing.
-pub fn is_selected(labels: &BTreeMap<String, String>, selector: &BTreeMap<String, String>) -> bool {
+pub(crate) fn is_selected(
+    labels: &BTreeMap<String, String>,
+    selector: &BTreeMap<String, String>,
+) -> bool {
     let wanted = selector.iter();
     !selector.is_empty()
         && wanted

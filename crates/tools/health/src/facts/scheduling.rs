@@ -69,7 +69,7 @@ impl Toleration {
 
 /// Whether the Pod could run on the Node if the Node were healthy, uncordoned and empty. Affinity
 /// is not considered.
-pub fn could_run_on(pod: &Pod, node: &Node) -> bool {
+pub(crate) fn could_run_on(pod: &Pod, node: &Node) -> bool {
     let is_tolerated = |taint: &Taint| {
         // These taints reflect the Node's conditions and its cordon.
         taint.key.starts_with("node.kubernetes.io/")

@@ -121,7 +121,7 @@ impl Machine {
     }
 
     /// Whether its etcd is in this state.
-    pub fn has_etcd(&self, state: &str) -> bool {
+    pub(crate) fn has_etcd(&self, state: &str) -> bool {
         self.etcd.as_ref().is_some_and(|etcd| etcd.state == state)
     }
 }

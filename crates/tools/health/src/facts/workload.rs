@@ -8,22 +8,22 @@ use serde::Deserialize;
 use super::meta::{Condition, Metadata, Nothing, Object, null_is_default};
 
 /// A Deployment, StatefulSet or DaemonSet.
-pub type Workload = Object<WorkloadSpec, WorkloadStatus>;
+pub(crate) type Workload = Object<WorkloadSpec, WorkloadStatus>;
 
 /// A Deployment.
-pub type Deployment = Object<WorkloadSpec, WorkloadStatus>;
+pub(crate) type Deployment = Object<WorkloadSpec, WorkloadStatus>;
 
 /// A StatefulSet.
-pub type StatefulSet = Object<WorkloadSpec, WorkloadStatus>;
+pub(crate) type StatefulSet = Object<WorkloadSpec, WorkloadStatus>;
 
 /// A DaemonSet.
-pub type DaemonSet = Object<WorkloadSpec, WorkloadStatus>;
+pub(crate) type DaemonSet = Object<WorkloadSpec, WorkloadStatus>;
 
 /// A Job.
-pub type Job = Object<Nothing, JobStatus>;
+pub(crate) type Job = Object<Nothing, JobStatus>;
 
 /// A PodDisruptionBudget.
-pub type DisruptionBudget = Object<BudgetSpec, BudgetStatus>;
+pub(crate) type DisruptionBudget = Object<BudgetSpec, BudgetStatus>;
 
 /// What makes Pods and keeps them.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -121,14 +121,14 @@ impl Object<WorkloadSpec, WorkloadStatus> {
     }
 
     /// Whether its Pods are the inner end of a tunnel into the cluster.
-    pub fn is_tunnel(&self) -> bool {
+    pub(crate) fn is_tunnel(&self) -> bool {
         let mut labels = self.spec.template.metadata.labels.values();
         self.metadata.name.contains("cloudflared") || labels.any(|value| value == "cloudflared")
     }
 
     /// Whether its controller has seen the newest spec; what it says of an older one is not about
     /// what is wanted.
-    pub fn is_observed(&self) -> bool {
+    pub(crate) fn is_observed(&self) -> bool {
         self.metadata.generation.unwrap_or(0) <= self.status.observed_generation.unwrap_or(i64::MAX)
     }
 }

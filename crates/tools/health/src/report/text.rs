@@ -1,6 +1,7 @@
 //! A report for people: the one thing to fix first, the layers, then the rest.
 
 use jiff::Timestamp;
+use nico_terminal::text::count;
 use nico_terminal::tree::{Branch, Line, Span, Tone, list, set};
 
 use crate::detect::words;
@@ -256,13 +257,6 @@ fn tone(status: Status) -> Tone {
         Status::Warning | Status::Unknown => Tone::Busy,
         Status::Critical => Tone::Bad,
         Status::Absent => Tone::Faint,
-    }
-}
-
-fn count(number: usize, noun: &str) -> String {
-    match number {
-        1 => format!("1 {noun}"),
-        more => format!("{more} {noun}s"),
     }
 }
 

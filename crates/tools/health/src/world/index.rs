@@ -70,21 +70,21 @@ impl<'a> Index<'a> {
     }
 
     /// All Deployments, StatefulSets and DaemonSets.
-    pub fn all_workloads(&self) -> impl Iterator<Item = &'a Workload> + use<'a> {
+    pub(crate) fn all_workloads(&self) -> impl Iterator<Item = &'a Workload> + use<'a> {
         let world = self.world;
         let first = world.deployments.iter().chain(&world.stateful_sets);
         first.chain(&world.daemon_sets)
     }
 
     /// The Pods of a Deployment, StatefulSet, DaemonSet or Job.
-    pub fn pods_of(&self, workload: &ObjectRef) -> &[&'a Pod] {
+    pub(crate) fn pods_of(&self, workload: &ObjectRef) -> &[&'a Pod] {
         self.pods_by_workload
             .get(workload)
             .map_or(&[], Vec::as_slice)
     }
 
     /// The Pods on a Node.
-    pub fn pods_on(&self, node: &str) -> &[&'a Pod] {
+    pub(crate) fn pods_on(&self, node: &str) -> &[&'a Pod] {
         self.pods_by_node.get(node).map_or(&[], Vec::as_slice)
     }
 
@@ -112,12 +112,12 @@ impl<'a> Index<'a> {
 
     /// How many endpoints of a Service take requests; `None` when the Service has no endpoints at
     /// all, ready or not.
-    pub fn ready_endpoints(&self, namespace: &str, service: &str) -> Option<usize> {
+    pub(crate) fn ready_endpoints(&self, namespace: &str, service: &str) -> Option<usize> {
         self.ready_endpoints.get(&(namespace, service)).copied()
     }
 
     /// Services that select Pods and have none that takes requests.
-    pub fn services_without_endpoints(&self) -> impl Iterator<Item = &'a Service> + '_ {
+    pub(crate) fn services_without_endpoints(&self) -> impl Iterator<Item = &'a Service> + '_ {
         self.world.services.iter().filter(|service| {
             let metadata = &service.metadata;
             let ready = self.ready_endpoints(&metadata.namespace, &metadata.name);
@@ -127,7 +127,7 @@ impl<'a> Index<'a> {
     }
 
     /// The Deployments, StatefulSets and DaemonSets whose Pods a selector selects.
-    pub fn workloads_selected<'b>(
+    pub(crate) fn workloads_selected<'b>(
         &'b self,
         namespace: &'b str,
         selector: &'b BTreeMap<String, String>,
@@ -161,7 +161,7 @@ pub fn all_flux(world: &World) -> impl Iterator<Item = &dyn FluxObject> {
 
 /// What makes a Pod. A Deployment is told by the name of its ReplicaSet, which ends with the hash
 /// that is a label of the Pod.
-pub fn workload_of(pod: &Pod) -> Option<ObjectRef> {
+pub(crate) fn workload_of(pod: &Pod) -> Option<ObjectRef> {
     let owner = pod.metadata.controller()?;
     let namespace = &pod.metadata.namespace;
     if owner.kind == "ReplicaSet"

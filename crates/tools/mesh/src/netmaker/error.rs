@@ -148,7 +148,7 @@ impl ClientError {
     }
 
     /// Whether the failure concerns this request alone, so that others may go on.
-    pub fn is_of_one_request(&self) -> bool {
+    pub(crate) fn is_of_one_request(&self) -> bool {
         matches!(
             self,
             Self::NoSuchRecord { .. } | Self::NoSuchNode { .. } | Self::Refused { .. }

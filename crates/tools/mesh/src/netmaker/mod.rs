@@ -20,7 +20,6 @@ pub mod settings;
 mod transport;
 mod way;
 
-pub use crate::records as types;
 pub use client::{Netmaker, RuleBody};
 pub use error::ClientError;
 pub use settings::{BaseUrl, ClientSettings, Credentials, Secret};

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use http::Uri;
-use nico_runtime::proxy::{Proxy, ProxyError};
+use nico_http::proxy::{Proxy, ProxyError};
 use zeroize::Zeroizing;
 
 /// A text that is never shown.

@@ -13,7 +13,7 @@ use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder, MaybeHttpsStream};
 use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::legacy::connect::{Connected, Connection, HttpConnector};
 use hyper_util::rt::TokioIo;
-use nico_runtime::proxy::Proxy;
+use nico_http::proxy::Proxy;
 use rustls::ClientConfig;
 use tokio::net::TcpStream;
 use tower_service::Service;

@@ -12,7 +12,7 @@ use kube::api::{Api, DeleteParams, ListParams, WatchEvent, WatchParams};
 use kube::{Client, ResourceExt};
 use nico_apiserver::Server;
 use nico_apiserver::faults::{EventType, Fault, Nth, Rule};
-use nico_apiserver::storage::Memory;
+use nico_apiserver_storage::Memory;
 use tokio::time::timeout;
 
 use super::reflector::Reflector;

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use nico_objects::finalizers::{FOREGROUND, ORPHAN};
 use serde::Deserialize;
 
 use crate::controllers::follow::Event;
-use crate::objects::finalizers::{FOREGROUND, ORPHAN};
 use crate::registry::Registry;
 use crate::verbs::Propagation;
 use nico_apiserver_storage::Revision;

@@ -5,9 +5,10 @@ mod graph;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use nico_objects::finalizers;
+use nico_objects::finalizers::{FOREGROUND, ORPHAN};
 use serde_json::{Value, json};
 
-use crate::objects::finalizers::{self, FOREGROUND, ORPHAN};
 use crate::registry::Kind;
 use crate::state::Api;
 use crate::status::Status;

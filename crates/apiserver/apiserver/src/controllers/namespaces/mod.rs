@@ -5,11 +5,11 @@ mod content;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use nico_objects::finalizers;
 use serde_json::Value;
 
 use crate::clock;
 use crate::codec;
-use crate::objects::finalizers;
 use crate::registry::Kind;
 use crate::state::Api;
 use crate::status::Status;

@@ -77,6 +77,7 @@ pub(super) fn memory(_: &mut Request<'_>) -> Answered {
     })
 }
 
+/// `talosctl reset --wait` recognizes the maintenance mode by this call.
 pub(super) fn disks(call: &mut Request<'_>) -> Answered {
     let machine = call.machine();
     let disks = DISKS.iter().map(|disk| m::Disk {

@@ -72,7 +72,7 @@ impl Configuration {
     pub(crate) fn parse(bytes: &[u8]) -> Result<Self, String> {
         let text = String::from_utf8(bytes.to_vec())
             .map_err(|_| "decode error: yaml: invalid leading UTF-8 octet")?;
-        let documents = documents(text.trim_start_matches('\u{feff}'))?;
+        let documents = documents(&text)?;
         match documents.is_empty() {
             true => Err("config not found".to_owned()),
             false => Ok(Self { text, documents }),

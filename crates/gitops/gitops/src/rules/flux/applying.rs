@@ -8,7 +8,7 @@ use crate::yaml::Value;
 use super::timing::is_written_by_bootstrap;
 
 /// Neither `wait` nor `healthChecks`.
-pub static FLX010: Rule = Rule {
+pub(crate) static FLX010: Rule = Rule {
     id: "FLX010",
     title: "a Kustomization with a timeout says whether it waits for its objects",
     severity: Severity::Info,
@@ -18,7 +18,7 @@ pub static FLX010: Rule = Rule {
 };
 
 /// Objects that stay when they are removed from Git.
-pub static FLX011: Rule = Rule {
+pub(crate) static FLX011: Rule = Rule {
     id: "FLX011",
     title: "a Kustomization removes what is no longer in Git",
     severity: Severity::Info,
@@ -28,7 +28,7 @@ pub static FLX011: Rule = Rule {
 };
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     for kustomization in context.graph.kustomizations.values() {
         if !is_written_by_bootstrap(context, kustomization) {

@@ -11,7 +11,7 @@ use crate::source::Location;
 use crate::yaml::Node;
 
 /// A component in a kustomization without `namespace`.
-pub static FLX020: Rule = Rule {
+pub(crate) static FLX020: Rule = Rule {
     id: "FLX020",
     title: "a kustomization gives its namespace to a component that needs one",
     severity: Severity::Error,
@@ -21,7 +21,7 @@ pub static FLX020: Rule = Rule {
 };
 
 /// Checks the rules of this module.
-pub fn check(whole: &Whole<'_>) -> Vec<Finding> {
+pub(crate) fn check(whole: &Whole<'_>) -> Vec<Finding> {
     let repository = whole.repository;
     let left = left_as_written(whole.clusters);
     let mut findings = Vec::new();

@@ -10,7 +10,7 @@ use crate::source::Location;
 use crate::yaml::Node;
 
 /// A missing dependency.
-pub static FLX003: Rule = Rule {
+pub(crate) static FLX003: Rule = Rule {
     id: "FLX003",
     title: "what a Kustomization or HelmRelease depends on exists",
     severity: Severity::Error,
@@ -20,7 +20,7 @@ pub static FLX003: Rule = Rule {
 };
 
 /// A dependency cycle.
-pub static FLX004: Rule = Rule {
+pub(crate) static FLX004: Rule = Rule {
     id: "FLX004",
     title: "Kustomizations and HelmReleases have no circular dependencies",
     severity: Severity::Error,
@@ -30,7 +30,7 @@ pub static FLX004: Rule = Rule {
 };
 
 /// A dependency that becomes ready before its objects.
-pub static FLX005: Rule = Rule {
+pub(crate) static FLX005: Rule = Rule {
     id: "FLX005",
     title: "a Kustomization that others depend on checks that its objects are ready",
     severity: Severity::Info,
@@ -40,7 +40,7 @@ pub static FLX005: Rule = Rule {
 };
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let graph = context.graph;
     let kustomizations = graph
         .kustomizations

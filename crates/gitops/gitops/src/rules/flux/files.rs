@@ -25,7 +25,7 @@ pub static FLX015: Rule = Rule {
 };
 
 /// Kustomizations whose path does not follow the convention. Root Kustomizations are exempt.
-pub fn unusual_paths(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn unusual_paths(context: &Context<'_>) -> Vec<Finding> {
     let Some(convention) = &context.settings.conventions.path else {
         return Vec::new();
     };
@@ -58,7 +58,7 @@ fn is_dormant(whole: &Whole<'_>, file: FileId) -> bool {
 }
 
 /// Checks [`FLX015`].
-pub fn unregistered(whole: &Whole<'_>) -> Vec<Finding> {
+pub(crate) fn unregistered(whole: &Whole<'_>) -> Vec<Finding> {
     let all = whole.clusters.iter().flat_map(|graph| {
         let is_known = |key| graph.kustomizations[key].certainty == Certainty::Proven;
         graph

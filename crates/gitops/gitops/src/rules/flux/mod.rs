@@ -1,13 +1,13 @@
 //! `FLX` rules: Flux Kustomizations, their dependencies and sources.
 
-pub mod applying;
-pub mod components;
-pub mod dependencies;
+pub(crate) mod applying;
+pub(crate) mod components;
+pub(crate) mod dependencies;
 pub mod files;
 pub mod health;
-pub mod namespaces;
-pub mod ownership;
-pub mod providers;
+pub(crate) mod namespaces;
+pub(crate) mod ownership;
+pub(crate) mod providers;
 mod scope;
-pub mod sources;
-pub mod timing;
+pub(crate) mod sources;
+pub(crate) mod timing;

@@ -10,7 +10,7 @@ use crate::rules::{Context, Rule, installed_flux, preinstalled};
 use crate::yaml::{Node, Value};
 
 /// A namespace in a file that the build replaces.
-pub static FLX017: Rule = Rule {
+pub(crate) static FLX017: Rule = Rule {
     id: "FLX017",
     title: "a Flux object is in the namespace that its file says",
     severity: Severity::Info,
@@ -20,7 +20,7 @@ pub static FLX017: Rule = Rule {
 };
 
 /// A missing namespace.
-pub static FLX018: Rule = Rule {
+pub(crate) static FLX018: Rule = Rule {
     id: "FLX018",
     title: "an object has a namespace, and that namespace is created",
     severity: Severity::Error,
@@ -30,7 +30,7 @@ pub static FLX018: Rule = Rule {
 };
 
 /// A namespace that is pruned with its Kustomization.
-pub static FLX019: Rule = Rule {
+pub(crate) static FLX019: Rule = Rule {
     id: "FLX019",
     title: "a Namespace is kept when its Kustomization is removed",
     severity: Severity::Info,
@@ -49,7 +49,7 @@ const GIVEN: [&str; 5] = [
 ];
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let graph = context.graph;
     let mut findings = missing(context);
     // Early releases of Flux ran `kubectl apply`, which has a default.

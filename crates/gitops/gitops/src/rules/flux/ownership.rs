@@ -11,7 +11,7 @@ use crate::rules::{Context, Rule};
 use crate::yaml::{Node, Value};
 
 /// An object with two owners.
-pub static FLX016: Rule = Rule {
+pub(crate) static FLX016: Rule = Rule {
     id: "FLX016",
     title: "an object is applied by one Kustomization",
     severity: Severity::Error,
@@ -42,7 +42,7 @@ const TIMINGS: [&str; 4] = ["interval", "refreshInterval", "retryInterval", "tim
 const MAX_MOVE: usize = 16;
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let graph = context.graph;
     let (mut findings, same) = same_path(graph);
     let mut owners: HashMap<(String, Id), (&Kustomization, &Object)> = HashMap::new();

@@ -12,7 +12,7 @@ use crate::rules::{Context, Rule, preinstalled};
 use crate::yaml::Node;
 
 /// A custom resource without a dependency on its CustomResourceDefinition.
-pub static FLX006: Rule = Rule {
+pub(crate) static FLX006: Rule = Rule {
     id: "FLX006",
     title: "a Kustomization with custom resources waits for the one that installs their CRDs",
     severity: Severity::Info,
@@ -79,7 +79,7 @@ impl Provider {
 }
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let graph = context.graph;
     let providers = providers(context);
     let mut findings = Vec::new();

@@ -8,7 +8,7 @@ use crate::rules::{Context, Rule};
 use crate::yaml::{Field, Node};
 
 /// A missing source.
-pub static FLX001: Rule = Rule {
+pub(crate) static FLX001: Rule = Rule {
     id: "FLX001",
     title: "the source of a Kustomization or HelmRelease exists",
     severity: Severity::Error,
@@ -18,7 +18,7 @@ pub static FLX001: Rule = Rule {
 };
 
 /// A source in another namespace, without `namespace`.
-pub static FLX002: Rule = Rule {
+pub(crate) static FLX002: Rule = Rule {
     id: "FLX002",
     title: "a `sourceRef` names the namespace of its source, where that is not its own",
     severity: Severity::Warning,
@@ -28,7 +28,7 @@ pub static FLX002: Rule = Rule {
 };
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     for kustomization in context.graph.kustomizations.values() {
         let object = &kustomization.object;

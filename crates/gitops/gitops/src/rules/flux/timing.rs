@@ -11,7 +11,7 @@ use crate::settings::Settings;
 use crate::yaml::Node;
 
 /// A missing `timeout`, or one that does not fit the interval.
-pub static FLX009: Rule = Rule {
+pub(crate) static FLX009: Rule = Rule {
     id: "FLX009",
     title: "a Kustomization that waits has a timeout between 30 seconds and its interval",
     severity: Severity::Info,
@@ -21,7 +21,7 @@ pub static FLX009: Rule = Rule {
 };
 
 /// An `interval` outside of the tier of the namespace.
-pub static FLX012: Rule = Rule {
+pub(crate) static FLX012: Rule = Rule {
     id: "FLX012",
     title: "the interval of a Kustomization is that of its tier",
     severity: Severity::Warning,
@@ -31,7 +31,7 @@ pub static FLX012: Rule = Rule {
 };
 
 /// A long `interval` without `retryInterval`.
-pub static FLX013: Rule = Rule {
+pub(crate) static FLX013: Rule = Rule {
     id: "FLX013",
     title: "a Kustomization with an interval of half an hour or more says when it tries again",
     severity: Severity::Info,
@@ -41,7 +41,7 @@ pub static FLX013: Rule = Rule {
 };
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let is_cancelled = feature_gate(context.graph, "CancelHealthCheckOnNewRevision") == Some(true);
     let mut findings = Vec::new();
     for kustomization in context.graph.kustomizations.values() {

@@ -96,18 +96,18 @@ pub fn name(graph: &Graph, release: &Object) -> Option<String> {
 }
 
 /// The URL of the OCIRepository that Flux creates from the `chart` of a HelmRelease.
-pub fn template_url(release: &Object) -> Option<&Node> {
+pub(crate) fn template_url(release: &Object) -> Option<&Node> {
     release.spec(&["chart", "spec", "url"])
 }
 
 /// The OCIRepository that `chartRef` of a HelmRelease names.
-pub fn oci_source<'a>(graph: &'a Graph, release: &Object) -> Option<&'a Object> {
+pub(crate) fn oci_source<'a>(graph: &'a Graph, release: &Object) -> Option<&'a Object> {
     let source = source_name(release, release.spec(&["chartRef"])?);
     graph.find(SOURCE_GROUP, &source.kind, &source.namespace, &source.name)
 }
 
 /// The chart version of a HelmRelease, with its location.
-pub fn version_of<'a>(graph: &'a Graph, release: &'a Object) -> Option<&'a Node> {
+pub(crate) fn version_of<'a>(graph: &'a Graph, release: &'a Object) -> Option<&'a Node> {
     let own = release.spec(&["chart", "spec", "version"]);
     let own = own.or_else(|| release.spec(&["chart", "spec", "ref", "tag"]));
     own.or_else(|| oci_source(graph, release)?.spec(&["ref", "tag"]))

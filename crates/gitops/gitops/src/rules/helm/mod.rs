@@ -3,7 +3,7 @@
 pub mod chart;
 pub mod hooks;
 pub mod release;
-pub mod remediation;
+pub(crate) mod remediation;
 pub mod resources;
-pub mod schedules;
+pub(crate) mod schedules;
 pub mod values;

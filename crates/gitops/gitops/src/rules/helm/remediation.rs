@@ -6,7 +6,7 @@ use crate::rules::{Context, Rule};
 use crate::yaml::Node;
 
 /// Infinite retries.
-pub static HR001: Rule = Rule {
+pub(crate) static HR001: Rule = Rule {
     id: "HR001",
     title: "a HelmRelease does not retry for ever",
     severity: Severity::Info,
@@ -16,7 +16,7 @@ pub static HR001: Rule = Rule {
 };
 
 /// No retries.
-pub static HR002: Rule = Rule {
+pub(crate) static HR002: Rule = Rule {
     id: "HR002",
     title: "a HelmRelease says what happens when it fails",
     severity: Severity::Info,
@@ -28,7 +28,7 @@ pub static HR002: Rule = Rule {
 const ACTIONS: [&str; 2] = ["install", "upgrade"];
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     for release in context.graph.helm_releases() {
         findings.extend(ACTIONS.iter().filter_map(|action| endless(release, action)));

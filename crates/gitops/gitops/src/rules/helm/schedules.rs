@@ -8,7 +8,7 @@ use crate::rules::schema::FLX024;
 use crate::yaml::Node;
 
 /// Reports each invalid `schedule` under a key `cronjob`. The chart decides what it means, so it is only a warning.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     for release in context.graph.helm_releases() {
         let mut open = Vec::from_iter(release.spec(&["values"]));

@@ -211,7 +211,11 @@ fn reads(template: &str, name: &str) -> bool {
 }
 
 /// The folder of the chart, if it is in this repository.
-pub fn chart_folder(repository: &Repository, graph: &Graph, release: &Object) -> Option<String> {
+pub(crate) fn chart_folder(
+    repository: &Repository,
+    graph: &Graph,
+    release: &Object,
+) -> Option<String> {
     let chart = release.spec(&["chart", "spec"])?;
     let source = crate::graph::source_name(release, chart.get("sourceRef")?);
     let is_here = graph.root_sources.contains(&source);

@@ -9,7 +9,7 @@ use crate::rules::{Context, Rule};
 use crate::yaml::Node;
 
 /// A hostname without a DNS record.
-pub static NET004: Rule = Rule {
+pub(crate) static NET004: Rule = Rule {
     id: "NET004",
     title: "a hostname outside of the domains of external-dns has a DNSEndpoint",
     severity: Severity::Info,
@@ -19,7 +19,7 @@ pub static NET004: Rule = Rule {
 };
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let graph = context.graph;
     let Some(domains) = domains(graph) else {
         return Vec::new();

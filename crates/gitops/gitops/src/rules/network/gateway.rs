@@ -8,7 +8,7 @@ use crate::rules::{Context, Rule};
 use crate::yaml::{Field, Node};
 
 /// A route that no listener accepts.
-pub static NET003: Rule = Rule {
+pub(crate) static NET003: Rule = Rule {
     id: "NET003",
     title: "a route names a listener of a gateway that exists and accepts its hostnames",
     severity: Severity::Error,
@@ -23,7 +23,7 @@ const GROUP: &str = "gateway.networking.k8s.io";
 const ROUTES: [&str; 5] = ["HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute"];
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let graph = context.graph;
     let mut findings = Vec::new();
     for kind in ROUTES {

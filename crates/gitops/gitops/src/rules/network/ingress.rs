@@ -12,7 +12,7 @@ use crate::rules::{Context, Rule};
 use crate::yaml::Node;
 
 /// An Ingress without an existing class.
-pub static NET001: Rule = Rule {
+pub(crate) static NET001: Rule = Rule {
     id: "NET001",
     title: "an Ingress has a class that the repository defines",
     severity: Severity::Warning,
@@ -22,7 +22,7 @@ pub static NET001: Rule = Rule {
 };
 
 /// An Ingress that is more, or less, public than it looks.
-pub static NET002: Rule = Rule {
+pub(crate) static NET002: Rule = Rule {
     id: "NET002",
     title: "an external Ingress has its DNS target, and an internal one has none",
     severity: Severity::Info,
@@ -44,7 +44,7 @@ const CHARTS: [(&str, &str); 4] = [
 ];
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let classes = classes(context);
     let mut findings = Vec::new();
     // If the repository creates no class, they come from elsewhere, and are unknown.

@@ -1,6 +1,6 @@
 //! `NET` rules: Ingresses, Gateway API, DNS and network policies.
 
-pub mod dns;
-pub mod gateway;
-pub mod ingress;
-pub mod policy;
+pub(crate) mod dns;
+pub(crate) mod gateway;
+pub(crate) mod ingress;
+pub(crate) mod policy;

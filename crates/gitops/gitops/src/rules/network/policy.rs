@@ -8,7 +8,7 @@ use crate::rules::{Context, Rule};
 use crate::yaml::Node;
 
 /// A probe that a policy blocks.
-pub static NET005: Rule = Rule {
+pub(crate) static NET005: Rule = Rule {
     id: "NET005",
     title: "the policies of a Pod let its probes through",
     severity: Severity::Info,
@@ -18,7 +18,7 @@ pub static NET005: Rule = Rule {
 };
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let graph = context.graph;
     let mut findings = Vec::new();
     for workload in workloads(graph) {

@@ -41,7 +41,7 @@ pub static SEC004: Rule = Rule {
 const ENCRYPTED: &str = "ENC[AES256_GCM,";
 
 /// Files with plain values that should be encrypted.
-pub fn check_files(whole: &Whole<'_>) -> Vec<Finding> {
+pub(crate) fn check_files(whole: &Whole<'_>) -> Vec<Finding> {
     let repository = whole.repository;
     let mut findings = Vec::new();
     for document in &repository.documents {

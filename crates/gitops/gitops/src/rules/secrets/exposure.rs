@@ -83,16 +83,7 @@ pub(super) fn exposed<'a>(
 
 /// The first keys, for a sentence.
 pub(super) fn listed(keys: &[&str]) -> String {
-    const SHOWN: usize = 3;
-    let first: Vec<_> = keys
-        .iter()
-        .take(SHOWN)
-        .map(|key| format!("`{key}`"))
-        .collect();
-    match keys.len().saturating_sub(SHOWN) {
-        0 => first.join(", "),
-        more => format!("{} and {more} more", first.join(", ")),
-    }
+    nico_terminal::text::list(keys.iter().map(|key| format!("`{key}`")), 3)
 }
 
 /// True if the key or the form of a value shows that it gives no access to anything.

@@ -12,7 +12,7 @@ use crate::settings::Settings;
 use crate::yaml::Node;
 
 /// An ExternalSecret that will not be refreshed.
-pub static SEC005: Rule = Rule {
+pub(crate) static SEC005: Rule = Rule {
     id: "SEC005",
     title: "an ExternalSecret has a store and a served version, and does not refresh too often",
     severity: Severity::Warning,
@@ -24,7 +24,7 @@ pub static SEC005: Rule = Rule {
 const GROUP: &str = "external-secrets.io";
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let graph = context.graph;
     let mut findings = Vec::new();
     let mut budgets: BTreeMap<Store<'_>, Vec<(&Object, u64)>> = BTreeMap::new();

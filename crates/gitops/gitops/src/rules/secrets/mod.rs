@@ -3,8 +3,8 @@
 mod credentials;
 pub mod encryption;
 mod exposure;
-pub mod external;
+pub(crate) mod external;
 pub(crate) mod makers;
-pub mod plain;
-pub mod recipients;
+pub(crate) mod plain;
+pub(crate) mod recipients;
 mod scope;

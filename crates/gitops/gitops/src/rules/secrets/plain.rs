@@ -10,7 +10,7 @@ use super::encryption::is_encrypted;
 use super::exposure::{exposed, listed};
 
 /// An unencrypted Secret.
-pub static SEC002: Rule = Rule {
+pub(crate) static SEC002: Rule = Rule {
     id: "SEC002",
     title: "the values of a Secret are encrypted, or not in Git",
     severity: Severity::Error,
@@ -23,7 +23,7 @@ pub static SEC002: Rule = Rule {
 const PLACEHOLDER: &str = "nico.homystack.com/placeholder";
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let secrets = context.graph.of_kind("", "Secret");
     secrets
         .filter_map(|secret| plain(context, secret))

@@ -15,7 +15,7 @@ use crate::yaml::{Node, Value};
 use super::encryption::{about, is_encrypted};
 
 /// A file with other recipients than its rule.
-pub static SEC003: Rule = Rule {
+pub(crate) static SEC003: Rule = Rule {
     id: "SEC003",
     title: "an encrypted file follows the rules in `.sops.yaml`",
     severity: Severity::Warning,
@@ -29,7 +29,7 @@ const FILE: &str = ".sops.yaml";
 
 /// Encrypted files that do not follow the rules. SOPS reads the configuration that is nearest to its working
 /// directory, so each one around a file may apply.
-pub fn check(whole: &Whole<'_>) -> Vec<Finding> {
+pub(crate) fn check(whole: &Whole<'_>) -> Vec<Finding> {
     let repository = whole.repository;
     let configurations = configurations(repository);
     let mut findings = Vec::new();

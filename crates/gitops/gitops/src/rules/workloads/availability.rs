@@ -12,7 +12,7 @@ use crate::yaml::Node;
 use super::pods::{Workload, workloads};
 
 /// A workload that does not survive, or does not allow, the drain of a node.
-pub static WKL004: Rule = Rule {
+pub(crate) static WKL004: Rule = Rule {
     id: "WKL004",
     title: "critical workloads have two replicas, and every budget allows a disruption",
     severity: Severity::Info,
@@ -22,7 +22,7 @@ pub static WKL004: Rule = Rule {
 };
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let graph = context.graph;
     let mut findings = Vec::new();
     let workloads = Vec::from_iter(workloads(graph));

@@ -8,7 +8,7 @@ use crate::yaml::Node;
 use super::pods::workloads;
 
 /// An image with a floating tag.
-pub static WKL003: Rule = Rule {
+pub(crate) static WKL003: Rule = Rule {
     id: "WKL003",
     title: "an image has a fixed tag or a digest",
     severity: Severity::Info,
@@ -18,7 +18,7 @@ pub static WKL003: Rule = Rule {
 };
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let graph = context.graph;
     let mut findings = Vec::new();
     for workload in workloads(graph) {

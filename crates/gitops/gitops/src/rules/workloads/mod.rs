@@ -1,9 +1,9 @@
 //! `WKL` rules: workloads of the repository, and of rendered charts.
 
-pub mod availability;
-pub mod images;
-pub mod pods;
-pub mod probes;
-pub mod references;
-pub mod security;
-pub mod storage;
+pub(crate) mod availability;
+pub(crate) mod images;
+pub(crate) mod pods;
+pub(crate) mod probes;
+pub(crate) mod references;
+pub(crate) mod security;
+pub(crate) mod storage;

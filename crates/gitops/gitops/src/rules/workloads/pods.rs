@@ -6,7 +6,7 @@ use crate::yaml::Node;
 
 /// A workload and its Pod template.
 #[derive(Clone, Copy, Debug)]
-pub struct Workload<'a> {
+pub(crate) struct Workload<'a> {
     /// The Deployment, StatefulSet, DaemonSet, Job or other object.
     pub object: &'a Object,
     /// The Pod template.
@@ -14,7 +14,7 @@ pub struct Workload<'a> {
 }
 
 /// The workloads of the repository.
-pub fn workloads(graph: &Graph) -> impl Iterator<Item = Workload<'_>> {
+pub(crate) fn workloads(graph: &Graph) -> impl Iterator<Item = Workload<'_>> {
     graph.all_objects().filter_map(|object| {
         let template = match (object.group(), object.kind()) {
             ("apps", "Deployment" | "StatefulSet" | "DaemonSet" | "ReplicaSet")
@@ -29,24 +29,24 @@ pub fn workloads(graph: &Graph) -> impl Iterator<Item = Workload<'_>> {
 
 impl<'a> Workload<'a> {
     /// The Pod specification.
-    pub fn pod(&self) -> Option<&'a Node> {
+    pub(crate) fn pod(&self) -> Option<&'a Node> {
         self.template.get("spec")
     }
 
     /// The containers, without init containers.
-    pub fn containers(&self) -> impl Iterator<Item = &'a Node> {
+    pub(crate) fn containers(&self) -> impl Iterator<Item = &'a Node> {
         let containers = self.pod().and_then(|pod| pod.get("containers"));
         containers.map_or(&[][..], Node::items).iter()
     }
 
     /// All containers, with init containers.
-    pub fn all_containers(&self) -> impl Iterator<Item = &'a Node> {
+    pub(crate) fn all_containers(&self) -> impl Iterator<Item = &'a Node> {
         let init = self.pod().and_then(|pod| pod.get("initContainers"));
         self.containers().chain(init.map_or(&[][..], Node::items))
     }
 
     /// `spec.replicas`; none if something else decides it.
-    pub fn replicas(&self) -> Option<u64> {
+    pub(crate) fn replicas(&self) -> Option<u64> {
         match self.object.spec(&["replicas"]) {
             Some(node) => node.to_json().as_u64(),
             None => matches!(self.object.kind(), "Deployment" | "StatefulSet").then_some(1),
@@ -54,7 +54,7 @@ impl<'a> Workload<'a> {
     }
 
     /// True if a label selector matches its Pods. `matchExpressions` are not supported, and match none.
-    pub fn is_selected_by(&self, selector: &Node) -> bool {
+    pub(crate) fn is_selected_by(&self, selector: &Node) -> bool {
         let has_expressions = selector
             .get("matchExpressions")
             .is_some_and(|list| !list.items().is_empty());

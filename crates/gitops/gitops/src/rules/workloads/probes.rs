@@ -7,7 +7,7 @@ use crate::yaml::Node;
 use super::pods::workloads;
 
 /// A container with ports, and without a readiness probe.
-pub static WKL007: Rule = Rule {
+pub(crate) static WKL007: Rule = Rule {
     id: "WKL007",
     title: "a container with ports has a readiness probe",
     severity: Severity::Info,
@@ -17,7 +17,7 @@ pub static WKL007: Rule = Rule {
 };
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     for workload in workloads(context.graph) {
         if !matches!(

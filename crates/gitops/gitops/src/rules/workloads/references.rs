@@ -13,7 +13,7 @@ use crate::yaml::Node;
 use super::pods::workloads;
 
 /// An invalid image reference.
-pub static WKL009: Rule = Rule {
+pub(crate) static WKL009: Rule = Rule {
     id: "WKL009",
     title: "an image is a valid reference",
     severity: Severity::Error,
@@ -31,7 +31,7 @@ static NAME: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     for workload in workloads(context.graph) {
         for image in workload.all_containers().filter_map(|it| it.get("image")) {

@@ -10,7 +10,7 @@ use crate::yaml::{Node, Value};
 use super::pods::{Workload, workloads};
 
 /// A privileged workload in a namespace that does not allow it.
-pub static WKL006: Rule = Rule {
+pub(crate) static WKL006: Rule = Rule {
     id: "WKL006",
     title: "a namespace with privileged workloads says so",
     severity: Severity::Warning,
@@ -39,7 +39,7 @@ const CAPABILITIES: [&str; 13] = [
 ];
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let graph = context.graph;
     let mut findings = Vec::new();
     for workload in workloads(graph) {

@@ -11,7 +11,7 @@ use crate::yaml::{Node, Value};
 use super::pods::{Workload, workloads};
 
 /// A `ReadWriteOnce` volume that two Pods use.
-pub static WKL001: Rule = Rule {
+pub(crate) static WKL001: Rule = Rule {
     id: "WKL001",
     title: "a volume for one node is used by one Pod at a time",
     severity: Severity::Warning,
@@ -21,7 +21,7 @@ pub static WKL001: Rule = Rule {
 };
 
 /// An update strategy with fields of another type.
-pub static WKL002: Rule = Rule {
+pub(crate) static WKL002: Rule = Rule {
     id: "WKL002",
     title: "a Deployment with the strategy Recreate has no `rollingUpdate`",
     severity: Severity::Error,
@@ -31,7 +31,7 @@ pub static WKL002: Rule = Rule {
 };
 
 /// A missing StorageClass.
-pub static WKL005: Rule = Rule {
+pub(crate) static WKL005: Rule = Rule {
     id: "WKL005",
     title: "the class of a volume exists",
     severity: Severity::Warning,
@@ -65,7 +65,7 @@ const INSTALLERS: [(&str, &str); 4] = [
 ];
 
 /// Checks the rules of this module.
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let graph = context.graph;
     let mut findings = Vec::new();
     for workload in workloads(graph) {

@@ -107,12 +107,12 @@ pub(super) fn malformed() -> Vec<Case> {
         Case::file(
             "Latin-1",
             b"a: 1\nname: caf\xe9\n".to_vec(),
-            ("LOD001 a.yaml:2", "the byte 0xe9 here is not UTF-8"),
+            ("LOD001 a.yaml:2", "the text here is not valid UTF-8"),
         ),
         Case::file(
             "UTF-8 that ends in a letter",
             b"a: \xe2\x82".to_vec(),
-            ("LOD001 a.yaml:1", "the byte 0xe2 here is not UTF-8"),
+            ("LOD001 a.yaml:1", "the text here is not valid UTF-8"),
         ),
         Case::file(
             "UTF-16, little end first",
@@ -127,17 +127,17 @@ pub(super) fn malformed() -> Vec<Case> {
         Case::file(
             "UTF-16 without a mark",
             utf_16("a: 1\n", false),
-            ("LOD001 a.yaml:1", "the file is encoded in UTF-16"),
+            ("LOD001 a.yaml:1", "the text here is not valid UTF-8"),
         ),
         Case::file(
             "UTF-32",
             utf_32,
-            ("LOD001 a.yaml:1", "the file is encoded in UTF-32"),
+            ("LOD001 a.yaml:1", "the text here is not valid UTF-8"),
         ),
         Case::file(
             "zeros",
             vec![0; 1000],
-            ("FLX023 a.yaml:1", "this is not YAML"),
+            ("LOD001 a.yaml:1", "the text here is not valid UTF-8"),
         ),
     ]
 }

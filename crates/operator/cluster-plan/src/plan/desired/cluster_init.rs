@@ -16,14 +16,15 @@ use crate::plan::known::facts::Truth;
 use crate::plan::known::inventory::Inventory;
 use crate::plan::known::place::role_of;
 use crate::plan::known::topology::MachineEntry as Server;
-pub use crate::plan::known::topology::{CLUSTER_NIX, join_target, join_target_in_spec};
+pub use crate::plan::known::topology::join_target_in_spec;
+pub(crate) use crate::plan::known::topology::{CLUSTER_NIX, join_target};
 
 /// The control plane node that `machine` joins when it starts with an empty disk, or the machine
 /// itself if it initializes the cluster. `None` if the cluster has no control plane nodes.
 ///
 /// The current join target is kept while it is healthy, to avoid needless changes. A control plane node
 /// that is leaving the cluster remains a candidate, because it may be the only one with the cluster's data.
-pub fn choose_join_target(
+pub(crate) fn choose_join_target(
     inventory: &Inventory<'_>,
     control_plane: &[MachineName],
     machine: &MachineName,

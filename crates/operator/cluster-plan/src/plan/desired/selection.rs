@@ -128,7 +128,7 @@ impl Selection {
     }
 
     /// Whether every requested machine is claimed, or waits for its host to leave under another name.
-    pub fn has_all_hosts(&self) -> bool {
+    pub(crate) fn has_all_hosts(&self) -> bool {
         let planes = [&self.control_plane, &self.workers];
         planes
             .iter()

@@ -85,7 +85,7 @@ impl Membership {
     }
 
     /// The member of a machine.
-    pub fn peer_of(&self, machine: &MachineName) -> Option<&Peer> {
+    pub(crate) fn peer_of(&self, machine: &MachineName) -> Option<&Peer> {
         self.peers.iter().find(|peer| peer.is_of(machine))
     }
 
@@ -125,7 +125,7 @@ impl Membership {
 
 impl Peer {
     /// Whether the member belongs to the machine.
-    pub fn is_of(&self, machine: &MachineName) -> bool {
+    pub(crate) fn is_of(&self, machine: &MachineName) -> bool {
         self.machine.as_ref() == Some(machine)
     }
 
@@ -135,7 +135,7 @@ impl Peer {
     }
 
     /// A sentence about a member that is unhealthy or does not vote; `None` for a healthy voter.
-    pub fn describe_problem(&self) -> Option<String> {
+    pub(crate) fn describe_problem(&self) -> Option<String> {
         let learner = self.is_learner.then_some("does not vote yet");
         let problem = learner.or(self.problem.as_deref())?;
         Some(match (&self.machine, self.id) {

@@ -210,7 +210,7 @@ impl<'a> MachineView<'a> {
 
     /// Whether the host and its Node report different values of `/etc/machine-id`. The host may have
     /// been reinstalled, but some hosts get a new ID at every boot, and either value may be outdated.
-    pub fn has_new_machine_id(&self) -> bool {
+    pub(crate) fn has_new_machine_id(&self) -> bool {
         let of_host = self.machine.and_then(|it| it.facts().machine_id());
         let of_node = self.node.and_then(|node| node.machine_id.as_deref());
         of_host.is_some() && of_node.is_some() && of_host != of_node

@@ -118,6 +118,6 @@ impl FailedJoin {
 }
 
 /// Whether an operation joins its machine to a cluster.
-pub fn is_join(operation: &MachineOperation) -> bool {
+pub(crate) fn is_join(operation: &MachineOperation) -> bool {
     operation.spec.type_ == OperationType::Join
 }

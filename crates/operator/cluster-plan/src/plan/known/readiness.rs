@@ -2,7 +2,7 @@
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::node_change::health_check::Watch;
-use nico_api::node_change::{DrainKind, NodeChange};
+use nico_api::node_change::{Drain, DrainKind, NodeChange};
 
 use nico_api::NixosConfiguration;
 use nico_api::names::MachineName;
@@ -13,7 +13,7 @@ use super::revision::{
     references_secret_directly,
 };
 use crate::naming;
-use crate::observed::{Drain, Node, Observed, Workload};
+use crate::observed::{Node, Observed, Workload};
 use crate::role::Role;
 use crate::secrets::{active_spec, references};
 
@@ -155,7 +155,7 @@ impl MachineState {
     }
 
     /// Whether the machine runs the desired revision, and its host waits for credentials to join.
-    pub fn awaits_join(&self) -> bool {
+    pub(crate) fn awaits_join(&self) -> bool {
         self.join.is_needed && self.is_up_to_date()
     }
 
@@ -170,7 +170,7 @@ impl MachineState {
     }
 
     /// Whether the cluster has a record of the machine: a Node, or what takes its place.
-    pub fn is_registered(&self) -> bool {
+    pub(crate) fn is_registered(&self) -> bool {
         match self.host.is_nodeless {
             true => matches!(self.node, NodeState::Ready | NodeState::NotReady(_)),
             false => self.observed_node.is_some(),
@@ -243,7 +243,7 @@ impl MachineState {
     }
 
     /// Whether the machine needs another join target before its next change.
-    pub fn has_stale_join_target(&self) -> bool {
+    pub(crate) fn has_stale_join_target(&self) -> bool {
         let runs_something = match &self.configuration {
             ConfigurationState::Applied => true,
             // A new spec would retry the failed activation outside the machine's turn.

@@ -104,7 +104,7 @@ pub fn with_join(text: &str, server: &MachineEntry) -> String {
 }
 
 /// Removes the join target from a `cluster.nix`.
-pub fn without_join(text: &str) -> Cow<'_, str> {
+pub(crate) fn without_join(text: &str) -> Cow<'_, str> {
     match split_join(text) {
         Some((shared, _)) => Cow::Owned(format!("{shared}{END}")),
         None => Cow::Borrowed(text),
@@ -189,10 +189,10 @@ pub fn quote(text: &str) -> String {
 }
 
 /// The path of the file that lists the cluster's members, relative to the flake.
-pub const CLUSTER_NIX: &str = "cluster.nix";
+pub(crate) const CLUSTER_NIX: &str = "cluster.nix";
 
 /// The join target of a configuration.
-pub fn join_target(configuration: &NixosConfiguration) -> Option<&str> {
+pub(crate) fn join_target(configuration: &NixosConfiguration) -> Option<&str> {
     let annotation = configuration.annotations().get(labels::JOIN_TARGET);
     annotation
         .map(String::as_str)

@@ -20,10 +20,10 @@ use crate::plan::known::listing::list;
 use crate::plan::known::readiness::MachineState;
 
 /// The start of the message about a node that waits for the gates after its change.
-pub const VERIFYING: &str = "verifying";
+pub(crate) const VERIFYING: &str = "verifying";
 
 /// The start of the cause of a node that waits for its soak time.
-pub const SOAKING: &str = "its soak time ends at";
+pub(crate) const SOAKING: &str = "its soak time ends at";
 
 /// One reason why a change is blocked.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

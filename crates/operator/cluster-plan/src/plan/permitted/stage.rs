@@ -58,7 +58,7 @@ impl Stage {
     }
 
     /// Whether the machine needs an update, is being updated, or has failed its update.
-    pub fn is_part_of_rollout(self) -> bool {
+    pub(crate) fn is_part_of_rollout(self) -> bool {
         !matches!(self, Self::Joining | Self::Leaving | Self::Current)
     }
 }

@@ -193,7 +193,7 @@ pub fn of(
 }
 
 /// The status of a cluster that is being deleted: the last status, plus the deletion's progress.
-pub fn while_deleting(
+pub(crate) fn while_deleting(
     observed: &Observed,
     deletion: &Deletion,
     now: Timestamp,

@@ -70,7 +70,7 @@ use crate::plan::known::disruptive_operation::Operation;
 use crate::plan::known::readiness::MachineState;
 use crate::plan::permitted::{blocker, disruption};
 
-pub use crate::plan::permitted::blocker::{Blocked, Blocker, SOAKING, VERIFYING};
+pub use crate::plan::permitted::blocker::{Blocked, Blocker};
 pub use crate::plan::permitted::disruption::Permit;
 pub use crate::plan::permitted::harmless::{Harm, harm};
 pub use crate::plan::permitted::input::RolloutInput;

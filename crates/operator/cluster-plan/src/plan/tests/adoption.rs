@@ -5,6 +5,7 @@ use kube::ResourceExt;
 use nico_api::kubernetes_cluster::{InstallMode, conditions as kind};
 use nico_api::labels::{ADOPTED, ADOPTION_CONFIRMED, JOIN_TARGET};
 use nico_api::machine::conditions::NEEDS_CLEANUP;
+use nico_api::node_change::Drain;
 use nico_api::reason::MachineReason;
 use nico_distribution::{ApiServer, Distribution, Inspection, LocalEtcd};
 use nico_etcd::{Member, MemberId, Report};
@@ -12,7 +13,7 @@ use serde_json::json;
 
 use super::{action_names, condition, push};
 use crate::fixtures::{World, at, name, named, reachable};
-use crate::observed::{Drain, FlakeEvaluation, KubeconfigState, Node, OwnedSecret, Workload};
+use crate::observed::{FlakeEvaluation, KubeconfigState, Node, OwnedSecret, Workload};
 use crate::plan::queries;
 
 const SERVERS: [&str; 3] = ["cp-01", "cp-02", "cp-03"];

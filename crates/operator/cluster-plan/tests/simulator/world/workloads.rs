@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use nico_api::kubernetes_cluster::PodController;
 use nico_api::names::MachineName;
-use nico_cluster_plan::observed::DrainedPod;
 use nico_cluster_plan::observed::pods::{
     Backend, Owner, Pods, Replica, ReplicaState, Replicas, Resident, Webhook,
 };
+use nico_drain::DrainedPod;
 
 use super::{World, at};
 use crate::events::Component;

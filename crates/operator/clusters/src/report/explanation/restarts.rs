@@ -6,9 +6,9 @@ use nico_api::kubernetes_cluster::{Change, RestartStatus};
 use nico_api::machine::{Facts, TrialState};
 use nico_api::reason::{BlockerClass, BlockerReason, ClusterReason};
 use nico_api::{Machine, condition};
+use nico_cluster_plan::plan::drift;
 
 use super::{Subject, listed, waits};
-use crate::plan::drift;
 use crate::report::cause::Cause;
 use crate::report::lane::Lane;
 

@@ -3,9 +3,9 @@
 use k8s_openapi::jiff::SignedDuration;
 use nico_api::explanation::Notice;
 use nico_api::kubernetes_cluster::HistoryResult;
+use nico_cluster_plan::plan::rollback;
 
 use super::Subject;
-use crate::plan::rollback;
 use crate::report::text::short;
 
 /// The time after a rollout in which its commit is the first suspect.

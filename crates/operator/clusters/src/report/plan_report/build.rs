@@ -7,17 +7,16 @@ use kube::ResourceExt;
 use nico_api::condition;
 use nico_api::kubernetes_cluster::{EtcdClusterStatus, RolloutOrder, conditions as kind};
 use nico_api::reason::ClusterReason;
-
-use crate::action::Action;
-use crate::naming;
-use crate::observed::{KubeconfigState, Observed, Source, Workload};
-use crate::plan::inventory::Inventory;
-use crate::plan::queries::kubeconfig_sources;
-use crate::plan::readiness::MachineState;
-use crate::plan::rollout::{self, State};
-use crate::plan::selection::Kept;
-use crate::plan::{self, Assessment, Intervals, renewal};
-use crate::role::Role;
+use nico_cluster_plan::action::Action;
+use nico_cluster_plan::observed::{KubeconfigState, Observed, Source, Workload};
+use nico_cluster_plan::plan::inventory::Inventory;
+use nico_cluster_plan::plan::queries::kubeconfig_sources;
+use nico_cluster_plan::plan::readiness::MachineState;
+use nico_cluster_plan::plan::rollout::State;
+use nico_cluster_plan::plan::selection::Kept;
+use nico_cluster_plan::plan::{Assessment, Intervals, renewal, rollout};
+use nico_cluster_plan::role::Role;
+use nico_cluster_plan::{naming, plan};
 
 use crate::report::{action_text, placement};
 

@@ -8,9 +8,9 @@ use nico_api::explanation::Explanation;
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, Phase, conditions as kind};
 use nico_api::reason::ClusterReason;
 use nico_api::{GitSync, KubernetesCluster, condition};
+use nico_cluster_plan::role::Role;
 
 use crate::report::{activity, machine_state};
-use crate::role::Role;
 
 use crate::report::explanation::Subject;
 use crate::report::lane::Lane;

@@ -1,7 +1,6 @@
 //! Replaces the public key in the user's clone of the flake's repository.
 
 use std::fs;
-use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use super::keyring::{Key, Keyring};
@@ -93,7 +92,7 @@ impl Repository {
             edits.push((path, edited));
         }
         for (path, text) in edits {
-            overwrite(&path, &text).map_err(Error::file(&path))?;
+            nico_files::write(&path, &text).map_err(Error::file(&path))?;
         }
         let identity = self.git(&["var", "GIT_COMMITTER_IDENT"]).await;
         let mut arguments = identity.map_or(AUTHOR.to_vec(), |_| Vec::new());
@@ -149,16 +148,6 @@ impl Repository {
     async fn git(&self, arguments: &[&str]) -> Result<String, Error> {
         git(&self.root, arguments).await
     }
-}
-
-fn overwrite(path: &Path, text: &str) -> io::Result<()> {
-    let mut partial = tempfile::NamedTempFile::new_in(path.parent().unwrap_or(path))?;
-    partial.write_all(text.as_bytes())?;
-    partial
-        .as_file()
-        .set_permissions(path.metadata()?.permissions())?;
-    partial.persist(path)?;
-    Ok(())
 }
 
 #[cfg(test)]

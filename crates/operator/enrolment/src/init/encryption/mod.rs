@@ -6,7 +6,7 @@
 mod tests;
 
 use std::fs;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::path::Path;
 use std::str::FromStr;
 
@@ -59,15 +59,15 @@ fn address(url: &str) -> Option<IpAddr> {
     let is_plain = url
         .chars()
         .all(|it| it.is_ascii_alphanumeric() || ":/.[]-_".contains(it));
-    let host = url
-        .strip_prefix("http://")
-        .filter(|_| is_plain)?
-        .split('/')
-        .next()?;
-    let socket = host
-        .parse::<SocketAddr>()
-        .or_else(|_| format!("{host}:80").parse());
-    Some(socket.ok()?.ip())
+    let location = url
+        .parse()
+        .ok()
+        .filter(|_| is_plain && url.starts_with("http://"))?;
+    let host = nico_api::names::host_of(&location);
+    // The parser would complete an address such as `10.1`.
+    host.parse()
+        .ok()
+        .filter(|it: &IpAddr| it.is_ipv6() || url.contains(host))
 }
 
 impl Encryption {

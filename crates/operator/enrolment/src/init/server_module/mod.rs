@@ -36,7 +36,7 @@ pub struct Source<'a> {
 }
 
 fn read(directory: &Path, name: &str) -> Option<String> {
-    nico_yaml::decode(fs::read(directory.join(name)).ok()?)
+    nico_yaml::decode(&fs::read(directory.join(name)).ok()?).ok()
 }
 
 /// Returns the path of the age key that the module in `directory` names.

@@ -6,7 +6,7 @@ use nico_api::machine::TrialState;
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::Reboot;
 use nico_api::node_change::NodeChange;
-use nico_runtime::clock;
+use nico_clock as clock;
 
 use super::super::progress::Applied;
 use super::super::{delivery, trial};

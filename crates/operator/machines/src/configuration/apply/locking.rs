@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use nico_runtime::clock;
+use nico_clock as clock;
 
 use super::{Run, StepError};
 use crate::host_lock::{HostLock, Work};

@@ -3,7 +3,7 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use nico_api::nixos_configuration::{Lockout, Step};
 use nico_api::node_change::NodeChange;
-use nico_runtime::clock;
+use nico_clock as clock;
 use nico_ssh::{Deadlines, Session};
 
 use super::{Run, StepError};

@@ -18,7 +18,7 @@ pub(super) async fn handover(reconciler: &Reconciler) {
     let context = &reconciler.context;
     context.shutdown.cancelled().await;
     for api in context
-        .namespaces()
+        .namespaces
         .apis::<DeserializeGuard<Machine>>(&context.client)
     {
         let machines = api.list(&ListParams::default()).await;

@@ -9,8 +9,8 @@ use nico_api::reason::ConfigurationReason::{
     self, BootPartitionFull, HostDiskFull, OperatorDiskFull,
 };
 use nico_boot::Declared;
+use nico_clock as clock;
 use nico_runtime::causes::chain;
-use nico_runtime::clock;
 use nico_ssh::Session;
 
 use super::super::full_disk::{self, Awaited, BOOT_DIRECTORIES, HOST_DIRECTORIES};

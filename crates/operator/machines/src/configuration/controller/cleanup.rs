@@ -63,7 +63,7 @@ async fn is_cache_loaded(reconciler: &Reconciler) -> bool {
     }
     let context = &reconciler.context;
     for api in context
-        .namespaces()
+        .namespaces
         .apis::<NixosConfiguration>(&context.client)
     {
         let first = api.list_metadata(&ListParams::default().limit(1)).await;

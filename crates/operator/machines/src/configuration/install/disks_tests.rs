@@ -60,7 +60,7 @@ impl Installer {
         let can_loop = Command::new("losetup").arg("--find").output();
         let is_root = rustix::process::geteuid().is_root();
         if !is_root || !can_loop.is_ok_and(|found| found.status.success()) {
-            nico_sandbox::tools::skip("this test needs root and loop devices");
+            nico_requirements::skip("this test needs root and loop devices");
             return None;
         }
         let directory = TempDir::new().unwrap();

@@ -159,8 +159,8 @@ mod tests {
 
     #[test]
     fn a_layout_that_would_fail_after_the_erasure_is_refused() {
-        if nico_sandbox::tools::find("nix-instantiate").is_none() {
-            return nico_sandbox::tools::skip("nix is not installed");
+        if nico_requirements::find("nix-instantiate").is_none() {
+            return nico_requirements::skip("nix is not installed");
         }
         let luks = |options| format!(r#"{{ type = "luks"; {options} }}"#);
         let (missing, present) = (

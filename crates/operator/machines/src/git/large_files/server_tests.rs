@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
 use nico_git::Credentials;
-use nico_git::test_server::GitServer;
+use nico_git_server::GitServer;
 use sha2::{Digest, Sha256};
 use tempfile::TempDir;
 
@@ -19,7 +19,7 @@ fn git_lfs_is_missing() -> bool {
     let version = Command::new("git").args(["lfs", "version"]).output();
     let missing = !version.is_ok_and(|version| version.status.success());
     if missing {
-        nico_sandbox::tools::skip("this test needs git-lfs in PATH");
+        nico_requirements::skip("this test needs git-lfs in PATH");
     }
     missing || git_is_missing()
 }

@@ -4,7 +4,7 @@ use std::process::Command;
 
 fn run(script: &str, arguments: &[&str]) {
     if !rustix::process::geteuid().is_root() {
-        return nico_sandbox::tools::skip("this test needs root");
+        return nico_requirements::skip("this test needs root");
     }
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("guard"), super::script()).unwrap();

@@ -5,7 +5,7 @@ use std::fs;
 use std::time::SystemTime;
 
 use nico_api::names::StorePath;
-use nico_git::test_server::GitServer;
+use nico_git_server::GitServer;
 use nico_runtime::category::{Categorized, Category};
 use prometheus_client::registry::Registry;
 use tempfile::TempDir;

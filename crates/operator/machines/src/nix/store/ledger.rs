@@ -15,7 +15,6 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use nico_api::names::StorePath;
 use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
-use tempfile::NamedTempFile;
 
 use super::lock;
 
@@ -104,11 +103,8 @@ impl Ledger {
         let content = self.content(&unwritten)?;
         let own = records.own.iter();
         let own: String = own.map(|(path, at)| format!("\nown {at} {path}")).collect();
-        let mut file = NamedTempFile::new_in(self.file.parent().unwrap_or(Path::new(".")))?;
-        file.write_all(own.as_bytes())?;
-        file.write_all(content.get(records.length..).unwrap_or_default())?;
-        file.as_file().sync_all()?;
-        file.persist(&self.file)?;
+        let later = content.get(records.length..).unwrap_or_default();
+        nico_files::write_private(&self.file, &[own.as_bytes(), later].concat())?;
         unwritten.clear();
         Ok(())
     }

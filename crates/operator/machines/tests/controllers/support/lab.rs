@@ -43,7 +43,7 @@ impl Lab {
     /// Like [`Self::start`], but applies `change` to the host's disk before powering it on.
     pub(crate) async fn start_with(change: impl FnOnce(&Path)) -> Option<Self> {
         if let Err(missing) = tools::check(&[]) {
-            tools::skip(&missing.to_string());
+            nico_requirements::skip(&missing.to_string());
             return None;
         }
         // The hosts never run the `nico` binary, so any path works.

@@ -20,12 +20,12 @@ use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Client, Resource, ResourceExt};
 use nico_api::machine::conditions::REACHABLE;
 use nico_api::nixos_configuration::conditions::READY;
-use nico_api::{Machine, NixosConfiguration};
-use nico_api::{condition, log};
+use nico_api::{Machine, NixosConfiguration, condition, log};
 use nico_machines::{Metrics, Settings};
 use nico_runtime::context::Context;
 use nico_runtime::events::Events;
 use nico_runtime::leader::Fence;
+use nico_runtime::namespaces::Namespaces;
 use nico_testbed::ControlPlane;
 use prometheus_client::registry::Registry;
 use serde::de::DeserializeOwned;
@@ -38,7 +38,7 @@ use tokio_util::sync::CancellationToken;
 pub(crate) fn git_is_missing() -> bool {
     let missing = Command::new("git").arg("--version").output().is_err();
     if missing {
-        nico_sandbox::tools::skip("this test needs git in PATH");
+        nico_requirements::skip("this test needs git in PATH");
     }
     missing
 }
@@ -134,6 +134,7 @@ impl Cluster {
         let shutdown = CancellationToken::new();
         let context = Context {
             fence: Fence::open(),
+            namespaces: Namespaces::ALL,
             client: self.client.clone(),
             events: Events::new(self.client.clone(), "test"),
             shutdown: shutdown.clone(),

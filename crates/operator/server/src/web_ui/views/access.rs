@@ -1,7 +1,7 @@
 //! The sessions and the kubeconfigs that can use the server.
 
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use nico_clusters::report::text::age;
 use nico_terminal::tree::Tone;
 
@@ -42,7 +42,7 @@ impl Reports<'_> {
                 }
             }
         };
-        let list = |title: &str, first: &str, command: &str, rows: &Markup| {
+        let list = |title: &str, first: &str, command: &str, rows: &Html| {
             let titles = [first, "Role", "Created by", "Created", "Expires", "Actions"];
             card(
                 title,

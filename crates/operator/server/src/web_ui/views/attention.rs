@@ -1,6 +1,6 @@
 //! The matters that need a person. Each says what happened and why, and ends with the next step.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use nico_api::explanation::{Level, Notice};
 use nico_api::git_sync::{Severity, Summary};
 use nico_api::reason::ClusterReason::{
@@ -10,9 +10,10 @@ use nico_clusters::report::cause::Cause;
 use nico_clusters::report::explanation::advice;
 use nico_clusters::report::inventory::Entry;
 use nico_clusters::report::text::{MAX_NOTICES, sentence, sync_name, sync_tone};
+use nico_terminal::text::count;
 use nico_terminal::tree::Tone;
 
-use super::super::components::{Text, button, count, link, notice, path, prose};
+use super::super::components::{Text, button, link, notice, path, prose};
 use super::Reports;
 use super::cluster::Cluster;
 
@@ -21,7 +22,7 @@ const MAX_MACHINES: usize = 5;
 
 impl Reports<'_> {
     /// Renders the problems of all clusters, Git syncs and machines.
-    pub(super) fn attention(&self, clusters: &[Cluster<'_>]) -> Markup {
+    pub(super) fn attention(&self, clusters: &[Cluster<'_>]) -> Html {
         let machines = self.inventory.machines.iter();
         let machines =
             Vec::from_iter(machines.filter(|it| it.tone == Tone::Bad && !it.is_explained));
@@ -46,7 +47,7 @@ impl Reports<'_> {
         (self.status.clusters.iter()).any(|it| it.explanation.repeats(text))
     }
 
-    fn sync_problem(&self, sync: &Summary) -> Markup {
+    fn sync_problem(&self, sync: &Summary) -> Html {
         let details = Vec::from_iter(sync.details.iter().filter(|it| !self.is_explained(it)));
         if details.is_empty() && (!sync.details.is_empty() || self.is_explained(&sync.headline)) {
             return html! {};
@@ -68,7 +69,7 @@ impl Reports<'_> {
     }
 
     /// Renders a message about one machine, with its cause on top.
-    pub(super) fn problem(&self, machine: &Entry, message: &str, about: &Markup) -> Markup {
+    pub(super) fn problem(&self, machine: &Entry, message: &str, about: &Html) -> Html {
         let body = html! {
             div.about { (about) @if let Some(advice) = advice(&machine.state) { p { (prose(advice)) } } }
             (self.output(message))
@@ -84,7 +85,7 @@ impl Reports<'_> {
 
 impl Cluster<'_> {
     /// Renders the notices and the warnings of the cluster.
-    pub(super) fn problems(&self) -> Markup {
+    pub(super) fn problems(&self) -> Html {
         html! {
             (self.notices(false, |_| true))
             @for warning in &self.report.warnings { (notice(Tone::Plain, &sentence(warning), &html! {})) }
@@ -92,7 +93,7 @@ impl Cluster<'_> {
     }
 
     /// Renders the notices that are `wanted`. `is_named` adds a link to the cluster, for a view about more than it.
-    pub(super) fn notices(&self, is_named: bool, wanted: impl Fn(&Notice) -> bool) -> Markup {
+    pub(super) fn notices(&self, is_named: bool, wanted: impl Fn(&Notice) -> bool) -> Html {
         let notices = Vec::from_iter(
             self.report
                 .explanation
@@ -108,7 +109,7 @@ impl Cluster<'_> {
         }
     }
 
-    fn notice(&self, it: &Notice, is_named: bool, is_first: bool) -> Markup {
+    fn notice(&self, it: &Notice, is_named: bool, is_first: bool) -> Html {
         let (explanation, namespace) = (&self.report.explanation, &self.report.namespace);
         let needs_approval = matches!(
             ClusterReason::parse(&it.reason),

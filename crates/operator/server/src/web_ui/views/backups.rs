@@ -1,7 +1,7 @@
 //! The etcd backups of a cluster.
 
 use kube::ResourceExt;
-use maud::{Markup, html};
+use maud::{Html, html};
 use nico_api::EtcdBackup;
 use nico_clusters::report::backups::{TITLES, caveats, cells};
 use nico_clusters::report::text::sentence;
@@ -37,7 +37,7 @@ impl Cluster<'_> {
         self.view("/backups", &body)
     }
 
-    fn backup_advice(&self) -> Markup {
+    fn backup_advice(&self) -> Html {
         html! {
             p.meta { span {
                 @if let Some(last) = &self.report.last_backup {

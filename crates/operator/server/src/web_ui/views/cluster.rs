@@ -1,6 +1,6 @@
 //! What all views of one cluster share: its title, actions and summary.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use nico_api::KubernetesCluster;
 use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult, Phase};
 use nico_api::reason::ClusterReason;
@@ -83,7 +83,7 @@ impl<'a> Cluster<'a> {
         path("clusters", &self.report.namespace, &self.report.name)
     }
 
-    pub(super) fn link(&self) -> Markup {
+    pub(super) fn link(&self) -> Html {
         link("clusters", &self.report.namespace, &self.report.name)
     }
 
@@ -94,7 +94,7 @@ impl<'a> Cluster<'a> {
             && self.running().is_some()
     }
 
-    fn badge(&self) -> Markup {
+    fn badge(&self) -> Html {
         let has =
             |reason: &str| (self.report.explanation.notices.iter()).any(|it| it.reason == reason);
         match self.report.state().as_str() {
@@ -163,7 +163,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Renders the key figures.
-    pub(super) fn facts(&self) -> Markup {
+    pub(super) fn facts(&self) -> Html {
         let (ready, total) = self.report.nodes();
         html! {
             dl.figures {
@@ -180,7 +180,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Renders the cluster as a card of the overview.
-    pub(super) fn summary(&self) -> Markup {
+    pub(super) fn summary(&self) -> Html {
         let commit = self.target().and_then(|it| self.commit(it));
         html! {
             article.card.cluster {
@@ -197,7 +197,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Puts the title, the actions and the tabs around the body of the tab with the path `tab`.
-    pub(super) fn view(&self, tab: &str, body: &Markup) -> View {
+    pub(super) fn view(&self, tab: &str, body: &Html) -> View {
         let (session, base) = (self.reports.session, self.path());
         let can_roll_back = self
             .entries()
@@ -270,6 +270,6 @@ impl<'a> Cluster<'a> {
 }
 
 /// Says that a list of `total` items was cut off.
-pub(super) fn more(total: usize) -> Markup {
+pub(super) fn more(total: usize) -> Html {
     html! { @if total > MAX_SECTION_ROWS { small { "The first " (MAX_SECTION_ROWS) " of " (total) } } }
 }

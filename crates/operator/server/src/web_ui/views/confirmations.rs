@@ -1,10 +1,11 @@
 //! The pages that say what a destructive action does, and ask for the name of its object.
 
 use kube::ResourceExt;
-use maud::{Markup, html};
+use maud::{Html, html};
 use nico_api::git_sync::managed_by;
 use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult};
-use nico_clusters::plan::rollback::{self, Proposal};
+use nico_cluster_plan::plan::rollback;
+use nico_cluster_plan::plan::rollback::Proposal;
 use nico_clusters::report::inventory::Entry;
 use nico_enrolment::approval::Pending;
 use nico_enrolment::{Error, edits};
@@ -35,7 +36,7 @@ struct Question<'a> {
 
 impl Reports<'_> {
     /// `consequences` is inside the form, so it can have hidden fields. An error takes the place of the form.
-    fn ask(&self, question: &Question<'_>, consequences: Result<Markup, &Error>) -> View {
+    fn ask(&self, question: &Question<'_>, consequences: Result<Html, &Error>) -> View {
         let Question {
             section,
             path,
@@ -65,7 +66,7 @@ impl Reports<'_> {
     }
 
     /// Renders the input for the name of the object.
-    pub(super) fn confirmation(&self, name: &str, has_focus: bool) -> Markup {
+    pub(super) fn confirmation(&self, name: &str, has_focus: bool) -> Html {
         html! { label { span { "Type " b { (Text(name)) } " to confirm" }
             input name="confirm" value=(Text(self.draft.field("confirm"))) required autofocus[has_focus] autocomplete="off" autocapitalize="none";
         } }
@@ -76,7 +77,7 @@ impl Reports<'_> {
         entry: &Entry,
         action: &str,
         verb: &str,
-        consequences: Result<Markup, &Error>,
+        consequences: Result<Html, &Error>,
     ) -> View {
         let path = &path("machines", &entry.namespace, &entry.name);
         self.ask(
@@ -91,13 +92,7 @@ impl Reports<'_> {
         )
     }
 
-    fn ask_about_access(
-        &self,
-        name: &str,
-        action: &str,
-        verb: &str,
-        consequences: &Markup,
-    ) -> View {
+    fn ask_about_access(&self, name: &str, action: &str, verb: &str, consequences: &Html) -> View {
         let question = Question {
             section: Section::Access,
             path: "/ui/access",
@@ -187,7 +182,7 @@ impl Reports<'_> {
 }
 
 impl Cluster<'_> {
-    fn ask(&self, action: &str, verb: &str, consequences: Result<Markup, &Error>) -> View {
+    fn ask(&self, action: &str, verb: &str, consequences: Result<Html, &Error>) -> View {
         let question = Question {
             section: Section::Clusters,
             path: &self.path(),
@@ -240,7 +235,7 @@ impl Cluster<'_> {
     }
 }
 
-fn describe_commit(commit: &Commit) -> Markup {
+fn describe_commit(commit: &Commit) -> Html {
     let spec = &commit.sync.spec;
     html! {
         p { "The server pushes this commit to " code { (Text(&spec.reference)) } ":" }
@@ -252,7 +247,7 @@ fn describe_commit(commit: &Commit) -> Markup {
 }
 
 /// Renders the input for a token, or says what a push to `url` needs instead.
-pub(super) fn write_access(url: &str) -> Markup {
+pub(super) fn write_access(url: &str) -> Html {
     html! {
         @if url.starts_with("http://") || url.starts_with("https://") {
             label { "A token with write access, unless the stored one has it. It is used once." input type="password" name=(TOKEN) autocomplete="off"; }
@@ -262,6 +257,6 @@ pub(super) fn write_access(url: &str) -> Markup {
     }
 }
 
-pub(super) fn hidden(name: &str, value: &str) -> Markup {
+pub(super) fn hidden(name: &str, value: &str) -> Html {
     html! { input type="hidden" name=(name) value=(Text(value)); }
 }

@@ -1,6 +1,6 @@
 //! The form that creates the first repository, and what to do with the result.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use nico_enrolment::init::Distribution;
 use nico_terminal::tree::Tone;
 
@@ -43,7 +43,7 @@ impl Reports<'_> {
         }
     }
 
-    fn settings_of_repository(&self, draft: &Draft) -> Markup {
+    fn settings_of_repository(&self, draft: &Draft) -> Html {
         let input = |name: &str, label: &str, example: &str| {
             html! { label { (label) input name=(name) value=(Text(draft.field(name))) placeholder=(example) required[name == "url"] autocapitalize="none"; } }
         };
@@ -61,7 +61,7 @@ impl Reports<'_> {
         html! { div.card.question #settings { (self.session.form(PATH, &fields)) } }
     }
 
-    fn created(&self, created: &Created) -> Markup {
+    fn created(&self, created: &Created) -> Html {
         let lines = created
             .notes
             .iter()

@@ -1,6 +1,6 @@
 //! Renders the output of `git diff`.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use nico_terminal::text::abridge;
 
 use super::super::components::Text;
@@ -9,13 +9,12 @@ use super::super::components::Text;
 const MAX_DIFF_BYTES: usize = 100_000;
 const MAX_LINE_BYTES: usize = 400;
 
-pub(super) fn render(diff: &str) -> Markup {
-    let (mut lines, mut is_header) = (html! {}, false);
+pub(super) fn render(diff: &str) -> Html {
+    let (mut lines, mut is_header) = (String::new(), false);
     for line in diff.lines() {
-        if lines.0.len() > MAX_DIFF_BYTES {
-            lines
-                .0
-                .push_str(&html! { span.file { "The rest is too long to show. Use git diff." } }.0);
+        if lines.len() > MAX_DIFF_BYTES {
+            lines += &html! { span.file { "The rest is too long to show. Use git diff." } }
+                .into_string();
             break;
         }
         let file = line.strip_prefix("diff --git ");
@@ -33,7 +32,7 @@ pub(super) fn render(diff: &str) -> Markup {
             @else if line.starts_with('-') { del { (Text(&text)) } }
             @else { span { (Text(&text)) } }
         };
-        lines.0.push_str(&markup.0);
+        lines += &markup.into_string();
     }
-    html! { pre.diff { (lines) } }
+    html! { pre.diff { (Html::from_already_escaped(lines)) } }
 }

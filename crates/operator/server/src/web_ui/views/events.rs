@@ -1,9 +1,9 @@
 //! Lists of Events.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use nico_terminal::tree::Tone;
 
-use super::super::components::{Text, card, empty, link, pages, state, table, tabs};
+use super::super::components::{Text, card, empty, filled, link, pages, state, table, tabs};
 use super::super::layout::{Section, View};
 use super::super::state::EventRecord;
 use super::Reports;
@@ -28,7 +28,7 @@ impl Reports<'_> {
         }
     }
 
-    fn page_of_events(&self, log: &[EventRecord], query: &str) -> Markup {
+    fn page_of_events(&self, log: &[EventRecord], query: &str) -> Html {
         let skip = self.draft.skip();
         html! {
             section.card { (self.events(log.iter().skip(skip).take(EVENTS_PER_PAGE))) }
@@ -36,7 +36,7 @@ impl Reports<'_> {
         }
     }
 
-    pub(super) fn latest_events(&self, log: &[EventRecord]) -> Markup {
+    pub(super) fn latest_events(&self, log: &[EventRecord]) -> Html {
         card(
             "Events",
             &html! {},
@@ -44,7 +44,7 @@ impl Reports<'_> {
         )
     }
 
-    fn events<'a>(&self, log: impl Iterator<Item = &'a EventRecord>) -> Markup {
+    fn events<'a>(&self, log: impl Iterator<Item = &'a EventRecord>) -> Html {
         let rows = html! {
             @for record in log {
                 tr {
@@ -62,9 +62,9 @@ impl Reports<'_> {
                 }
             }
         };
-        match rows.0.is_empty() {
-            true => empty("No events."),
-            false => table(&["Age", "Reason", "Object", "Message", "From"], &rows),
+        match filled(rows) {
+            None => empty("No events."),
+            Some(rows) => table(&["Age", "Reason", "Object", "Message", "From"], &rows),
         }
     }
 }

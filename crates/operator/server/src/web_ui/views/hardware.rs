@@ -1,11 +1,11 @@
 //! The hardware facts of a machine.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use nico_api::Machine;
 use nico_terminal::text::size;
 use serde_json::Value;
 
-use super::super::components::{Text, card, fact, table};
+use super::super::components::{Text, card, fact, filled, table};
 
 fn text(value: &Value) -> Option<String> {
     match value {
@@ -17,7 +17,7 @@ fn text(value: &Value) -> Option<String> {
     }
 }
 
-fn cell(value: &Value) -> Markup {
+fn cell(value: &Value) -> Html {
     html! { (Text(&text(value).unwrap_or_default())) }
 }
 
@@ -26,7 +26,7 @@ fn bytes(value: &Value) -> String {
 }
 
 /// Renders the key figures.
-pub(super) fn figures(machine: &Machine) -> Markup {
+pub(super) fn figures(machine: &Machine) -> Html {
     let get = |dotted: &str| machine.fact(dotted).and_then(text);
     let cores = get("cpu.cores").zip(get("cpu.threads"));
     let memory = machine.fact("memory.mb").and_then(Value::as_f64);
@@ -37,11 +37,11 @@ pub(super) fn figures(machine: &Machine) -> Markup {
         (fact("Operating system", get("os.name")))
         (fact("Kernel", get("kernel.version")))
     };
-    html! { @if !facts.0.is_empty() { section.card aria-label="Summary" { dl.figures { (facts) } } } }
+    html! { @if let Some(facts) = filled(facts) { section.card aria-label="Summary" { dl.figures { (facts) } } } }
 }
 
 /// Renders the facts that identify the host, inside a `dl`.
-pub(super) fn system(machine: &Machine) -> Markup {
+pub(super) fn system(machine: &Machine) -> Html {
     let facts = [
         ("Host name", "hostname"),
         ("Architecture", "architecture"),
@@ -61,8 +61,8 @@ pub(super) fn system(machine: &Machine) -> Markup {
 }
 
 /// Renders the disks, the file systems and the network interfaces.
-pub(super) fn devices(machine: &Machine) -> Markup {
-    let list = |title: &str, dotted: &str, titles: &[&str], row: &dyn Fn(&Value) -> Markup| {
+pub(super) fn devices(machine: &Machine) -> Html {
+    let list = |title: &str, dotted: &str, titles: &[&str], row: &dyn Fn(&Value) -> Html| {
         let items = machine
             .fact(dotted)
             .and_then(Value::as_array)

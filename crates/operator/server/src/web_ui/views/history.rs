@@ -1,6 +1,6 @@
 //! The commits that a cluster has deployed, and the differences between them.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use nico_api::kubernetes_cluster::HistoryResult;
 use nico_clusters::report::history;
 use nico_clusters::report::text::short;
@@ -59,7 +59,7 @@ impl Cluster<'_> {
     }
 
     /// Renders the form that chooses two commits.
-    fn picker(&self) -> Markup {
+    fn picker(&self) -> Html {
         let entries = self.entries();
         let select = |field: &str, label: &str, default: usize| {
             let chosen = entries

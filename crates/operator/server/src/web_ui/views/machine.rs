@@ -1,7 +1,7 @@
 //! The views of one machine.
 
 use kube::ResourceExt;
-use maud::{Markup, html};
+use maud::{Html, html};
 use nico_api::machine::{PowerState, PowerStatus};
 use nico_api::nixos_configuration::conditions::{
     ACTIVATED, BUILT, COPIED, EVALUATED, SOURCE_READY,
@@ -15,7 +15,7 @@ use nico_enrolment::{Error, manifests};
 use nico_terminal::tree::Tone;
 
 use super::super::components::{
-    Text, button, card, empty, fact, hash, link, notice, path, state, table, tabs,
+    Text, button, card, empty, fact, filled, hash, link, notice, path, state, table, tabs,
 };
 use super::super::error::explain;
 use super::super::host::{Generation, JOURNAL_LINES};
@@ -142,7 +142,7 @@ impl Reports<'_> {
     }
 
     /// Puts the title, the actions and the tabs around the body of the tab with the path `tab`.
-    fn machine_view(&self, entry: &Entry, tab: &str, body: &Markup) -> View {
+    fn machine_view(&self, entry: &Entry, tab: &str, body: &Html) -> View {
         let base = path("machines", &entry.namespace, &entry.name);
         let machine = self.snapshot.machines.get(&entry.namespace, &entry.name);
         let buttons = html! {
@@ -177,12 +177,12 @@ impl Reports<'_> {
         }
     }
 
-    fn form(&self, entry: &Entry, fields: &Markup) -> Markup {
+    fn form(&self, entry: &Entry, fields: &Html) -> Html {
         self.session
             .form(&path("machines", &entry.namespace, &entry.name), fields)
     }
 
-    fn power(&self, entry: &Entry, power: &PowerStatus) -> Markup {
+    fn power(&self, entry: &Entry, power: &PowerStatus) -> Html {
         let base = path("machines", &entry.namespace, &entry.name);
         let badge = match power.state {
             PowerState::PoweredOn => state(Tone::Good, "On"),
@@ -206,7 +206,7 @@ impl Reports<'_> {
         card("Power", &badge, &body)
     }
 
-    fn trust(&self, entry: &Entry) -> Markup {
+    fn trust(&self, entry: &Entry) -> Html {
         let fields = html! {
             label.grow { "Fingerprint" input name="fingerprint" value=(Text(self.draft.field("fingerprint"))) placeholder="SHA256:…" required; }
             (button("trust", "Trust this host key"))
@@ -220,7 +220,7 @@ impl Reports<'_> {
     }
 
     /// Renders the labels, with the form that changes them or accepts a pending machine.
-    fn labels(&self, entry: &Entry) -> Markup {
+    fn labels(&self, entry: &Entry) -> Html {
         let name = Some(self.draft.field("name")).filter(|it| !it.is_empty());
         let fields = html! {
             @if entry.pending { label.grow { "Name" input name="name" value=(Text(name.unwrap_or(&entry.name))) required autocapitalize="none"; } }
@@ -234,7 +234,7 @@ impl Reports<'_> {
         card("Labels", &html! {}, &body)
     }
 
-    fn steps(&self, configuration: &NixosConfiguration) -> Markup {
+    fn steps(&self, configuration: &NixosConfiguration) -> Html {
         let status = configuration.status.as_ref();
         let conditions = status.map_or(&[][..], |it| &it.conditions);
         let steps = [SOURCE_READY, EVALUATED, BUILT, COPIED, ACTIVATED]
@@ -275,12 +275,12 @@ impl Reports<'_> {
     }
 }
 
-fn unreadable(error: &Error) -> Markup {
+fn unreadable(error: &Error) -> Html {
     html! { div.pad { (notice(Tone::Bad, &explain(error), &html! {})) } }
 }
 
 /// Renders the machine's place in its cluster, if it declares any.
-fn placement(machine: &Machine, member: Option<&MachineReport>) -> Markup {
+fn placement(machine: &Machine, member: Option<&MachineReport>) -> Html {
     let node = machine.spec.node.as_deref().cloned().unwrap_or_default();
     let lines = |lines: Vec<String>| (!lines.is_empty()).then(|| lines.join("\n"));
     let facts = html! {
@@ -289,5 +289,5 @@ fn placement(machine: &Machine, member: Option<&MachineReport>) -> Markup {
         (fact("Labels", lines(node.labels.iter().map(|(key, value)| format!("{key}={value}")).collect())))
         (fact("Taints", lines(node.taints.iter().map(ToString::to_string).collect())))
     };
-    html! { @if !facts.0.is_empty() { (card("Node", &html! {}, &html! { dl.list { (facts) } })) } }
+    html! { @if let Some(facts) = filled(facts) { (card("Node", &html! {}, &html! { dl.list { (facts) } })) } }
 }

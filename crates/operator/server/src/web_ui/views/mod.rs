@@ -27,7 +27,7 @@ mod tests;
 use std::collections::HashMap;
 
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use nico_api::NixosConfiguration;
 use nico_clusters::Settings;
 use nico_clusters::report::cause::Cause;
@@ -131,18 +131,18 @@ impl<'a> Reports<'a> {
         self.configurations.get(&(namespace, name)).copied()
     }
 
-    fn ago(&self, time: Timestamp) -> Markup {
+    fn ago(&self, time: Timestamp) -> Html {
         html! { time title=(format!("{time:.0}")) { (age(time, self.now)) " ago" } }
     }
 
     /// Renders the cause of a message, and its output below it.
-    fn message(&self, message: &str) -> Markup {
+    fn message(&self, message: &str) -> Html {
         html! { p { (Text(&Cause::of(message).headline)) } (self.output(message)) }
     }
 
     /// Renders the whole of a message with several lines, folded away. Only administrators get it, because an
     /// Event of an earlier release can contain a build log or a journal.
-    fn output(&self, message: &str) -> Markup {
+    fn output(&self, message: &str) -> Html {
         html! {
             @if self.session.is_admin() && message.contains('\n') {
                 details { summary { "Full output" } pre { (Text(message)) } }

@@ -1,7 +1,7 @@
 //! Invitations, and the machines that are booting from the network.
 
 use kube::ResourceExt;
-use maud::{Markup, html};
+use maud::{Html, html};
 use nico_api::netboot::Service;
 use nico_clusters::report::text::{age, sentence};
 use nico_terminal::tree::Tone;
@@ -12,7 +12,7 @@ use super::{MAX_SECTION_ROWS, Reports};
 
 impl Reports<'_> {
     /// Renders how to add machines by network boot.
-    pub(super) fn invitation(&self) -> Markup {
+    pub(super) fn invitation(&self) -> Html {
         let body = match self.snapshot.netboot_services().next() {
             Some((namespace, service)) => self.invitation_form(namespace, &service),
             None => html! {
@@ -23,7 +23,7 @@ impl Reports<'_> {
         card("From the network", &html! {}, &html! { div.pad { (body) } })
     }
 
-    fn invitation_form(&self, namespace: &str, service: &Service) -> Markup {
+    fn invitation_form(&self, namespace: &str, service: &Service) -> Html {
         let until = service.invitation(self.now);
         let fields = html! {
             input type="hidden" name="namespace" value=(Text(namespace));
@@ -41,7 +41,7 @@ impl Reports<'_> {
     }
 
     /// Renders the problems of network boot, and the machines whose installer has not responded yet.
-    pub(super) fn booting(&self) -> Markup {
+    pub(super) fn booting(&self) -> Html {
         let booting = Vec::from_iter(self.snapshot.machines.iter().filter(|it| it.is_booting()));
         let rows = html! {
             @for machine in booting.iter().take(MAX_SECTION_ROWS) {

@@ -1,12 +1,13 @@
 //! The overview, and the list of clusters.
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use nico_api::git_sync::Severity;
 use nico_clusters::report::inventory::Entry;
 use nico_clusters::report::text::{sentence, sync_name, sync_tone};
+use nico_terminal::text::count;
 use nico_terminal::tree::Tone;
 
-use super::super::components::{Text, button, card, class, count, empty, path, state};
+use super::super::components::{Text, button, card, class, empty, path, state};
 use super::super::layout::{Section, View};
 use super::super::live::BREAK;
 use super::Reports;
@@ -62,18 +63,18 @@ impl Reports<'_> {
         }
     }
 
-    pub(super) fn summary(&self) -> Markup {
+    pub(super) fn summary(&self) -> Html {
         let machines = &self.inventory.machines;
         let ready = machines.iter().filter(|it| it.serves).count();
         html! { span aria-live="polite" { "Ready machines: " (ready) " of " (machines.len()) } }
     }
 
-    pub(super) fn add_button(&self) -> Markup {
+    pub(super) fn add_button(&self) -> Html {
         html! { @if self.session.is_admin() { a.button.i-plus href="/ui/add" { "Add machine" } } }
     }
 
     /// Renders a link to the machines of each tone.
-    pub(super) fn legend(&self) -> Markup {
+    pub(super) fn legend(&self) -> Html {
         html! {
             p.legend {
                 @for (group, label) in GROUPS {
@@ -84,7 +85,7 @@ impl Reports<'_> {
         }
     }
 
-    fn grid(&self) -> Markup {
+    fn grid(&self) -> Html {
         let machines = &self.inventory.machines;
         if machines.iter().all(|it| it.pending) {
             return html! {};
@@ -96,30 +97,30 @@ impl Reports<'_> {
             } } };
             return card("Machines", &self.legend(), &tiles);
         }
-        let (mut squares, mut shown) = (html! {}, 0);
+        let (mut squares, mut shown) = (String::new(), 0);
         for piece in machines.chunks(SQUARES_PER_PIECE) {
-            if squares.0.len() > MAX_GRID_BYTES {
+            if squares.len() > MAX_GRID_BYTES {
                 break;
             }
-            let piece_of_grid = html! { (PreEscaped(BREAK)) @for it in piece {
+            let piece_of_grid = html! { (Html::from_already_escaped_const(BREAK)) @for it in piece {
                 @let title = format!("{}: {}", it.name, it.state);
                 // Links for all would exceed the size of a view.
                 @if it.tone == Tone::Good { i title=(Text(&title)) {} }
                 @else { a class=(class(it.tone)) href=(href(it)) title=(Text(&title)) tabindex="-1" {} }
             } };
-            squares.0.push_str(&piece_of_grid.0);
+            squares += &piece_of_grid.into_string();
             shown += piece.len();
         }
         // The legend leads keyboards and screen readers to the same machines.
         let grid = html! {
-            div.squares aria-hidden="true" { (squares) (PreEscaped(BREAK)) }
+            div.squares aria-hidden="true" { (Html::from_already_escaped(squares + BREAK)) }
             @if shown < machines.len() { (empty(&format!("and {}", count(machines.len() - shown, "more machine")))) }
         };
         card("Machines", &self.legend(), &grid)
     }
 
     /// Renders the state of each Git sync.
-    fn syncs(&self) -> Markup {
+    fn syncs(&self) -> Html {
         html! {
             @for sync in &self.status.syncs {
                 section.card { div.top {

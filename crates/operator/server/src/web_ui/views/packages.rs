@@ -2,14 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use nico_api::kubernetes_cluster::RolloutStatus;
 use nico_preview::report::{
     ClusterPreview, Outcome, PackageChange, Reboot, UnitAction, VersionChange,
 };
+use nico_terminal::text::count;
 use nico_terminal::tree::Tone;
 
-use super::super::components::{Text, button, card, count, state, table};
+use super::super::components::{Text, button, card, state, table};
 use super::super::revisions::Comparison;
 use super::cluster::Cluster;
 
@@ -33,7 +34,7 @@ impl Cluster<'_> {
             && self.report.rollout.as_ref().is_some_and(is_due)
     }
 
-    pub(super) fn packages(&self) -> Markup {
+    pub(super) fn packages(&self) -> Html {
         let (comparison, session) = (self.comparison(), self.reports.session);
         let body = match comparison {
             None => return html! {},
@@ -48,7 +49,7 @@ impl Cluster<'_> {
         card("Changes", &form, &body)
     }
 
-    pub(super) fn changes(&self, preview: &ClusterPreview) -> Markup {
+    pub(super) fn changes(&self, preview: &ClusterPreview) -> Html {
         let mut packages: Vec<(&PackageChange, usize)> = vec![];
         let (mut units, mut files) = (BTreeSet::new(), BTreeSet::new());
         for changes in preview.machines.iter().map(|it| &it.changes) {

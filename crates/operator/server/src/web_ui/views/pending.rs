@@ -1,7 +1,7 @@
 //! The form with the machines that wait to be accepted.
 
 use kube::ResourceExt;
-use maud::{Markup, html};
+use maud::{Html, html};
 use nico_api::Machine;
 use nico_clusters::report::text::sentence;
 use nico_enrolment::acceptance::{self, Acceptance, CONTROL_PLANE, WORKER};
@@ -11,7 +11,7 @@ use super::super::components::{Text, button, card, link, table};
 use super::{MAX_SECTION_ROWS, Reports};
 
 impl Reports<'_> {
-    pub(super) fn pending(&self) -> Markup {
+    pub(super) fn pending(&self) -> Html {
         let pending = self.suggestions();
         let shown = &pending[..pending.len().min(MAX_SECTION_ROWS)];
         let rows = html! { @for machine in shown { (self.pending_row(machine)) } };
@@ -48,7 +48,7 @@ impl Reports<'_> {
         namespaces.into_iter().flat_map(of_namespace).collect()
     }
 
-    fn pending_row(&self, suggestion: &Acceptance) -> Markup {
+    fn pending_row(&self, suggestion: &Acceptance) -> Html {
         let (machine, id) = (&suggestion.machine, row(&suggestion.machine));
         let (namespace, name) = (machine.namespace().unwrap_or_default(), machine.name_any());
         let entry = self.entry(&namespace, &name);

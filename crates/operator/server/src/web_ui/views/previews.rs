@@ -1,16 +1,16 @@
 //! The previews of a cluster's branches.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use nico_api::git_sync::BranchPreview;
 use nico_clusters::report::text::sentence;
 use nico_terminal::tree::Tone;
 
-use super::super::components::{Text, card, empty, hash, state, table};
+use super::super::components::{Text, card, empty, filled, hash, state, table};
 use super::super::layout::View;
 use super::super::revisions::Comparison;
 use super::cluster::Cluster;
 
-fn badge(preview: &BranchPreview) -> Markup {
+fn badge(preview: &BranchPreview) -> Html {
     match preview.passed {
         Some(true) => state(Tone::Good, "Passed"),
         Some(false) => state(Tone::Bad, "Failed"),
@@ -30,7 +30,7 @@ impl Cluster<'_> {
         previews.filter(|it| it.cluster == self.report.name)
     }
 
-    pub(super) fn previews(&self) -> Markup {
+    pub(super) fn previews(&self) -> Html {
         let rows = html! {
             @for preview in self.branches() {
                 tr {
@@ -40,7 +40,7 @@ impl Cluster<'_> {
                 }
             }
         };
-        html! { @if !rows.0.is_empty() { (card("Branches", &html! {}, &table(&["Branch", "Preview", "Result"], &rows))) } }
+        html! { @if let Some(rows) = filled(rows) { (card("Branches", &html! {}, &table(&["Branch", "Preview", "Result"], &rows))) } }
     }
 
     /// The page to which a commit status links.

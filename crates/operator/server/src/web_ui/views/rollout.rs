@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use nico_api::kubernetes_cluster::{HistoryResult, Phase};
 use nico_clusters::report::cause::Cause;
 use nico_clusters::report::lane::{Lane, Stage, Status};
@@ -58,12 +58,12 @@ impl Cluster<'_> {
         rollout.map_or_else(|| self.report.nodes(), |it| (it.updated, it.total))
     }
 
-    pub(super) fn bar(&self) -> Markup {
+    pub(super) fn bar(&self) -> Html {
         let (done, total) = self.progress();
         html! { progress.bad[self.report.phase == Some(Phase::Failed)] aria-label="Finished nodes" value=(done) max=(total.max(1)) {} }
     }
 
-    fn hero(&self) -> Markup {
+    fn hero(&self) -> Html {
         let (reports, (done, total)) = (self.reports, self.progress());
         let entry = self.entries().first();
         let commit = self.target().and_then(|it| self.commit(it));
@@ -142,7 +142,7 @@ impl Cluster<'_> {
         }
     }
 
-    fn lanes_table(&self) -> Markup {
+    fn lanes_table(&self) -> Html {
         let stages = self.stages();
         let (control_plane, workers) = self
             .lanes
@@ -186,7 +186,7 @@ impl Cluster<'_> {
         }
     }
 
-    fn lane(&self, lane: &Lane<'_>, stages: &[Stage]) -> Markup {
+    fn lane(&self, lane: &Lane<'_>, stages: &[Stage]) -> Html {
         let (machine, reports) = (lane.machine, self.reports);
         let entry = reports.entry(&self.report.namespace, &machine.name);
         let is_explained = self.report.explanation.covers(&machine.name);
@@ -211,7 +211,7 @@ impl Cluster<'_> {
         }
     }
 
-    fn cell(&self, lane: &Lane<'_>, stage: Stage) -> Markup {
+    fn cell(&self, lane: &Lane<'_>, stage: Stage) -> Html {
         let seconds = lane.seconds(stage, self.reports.now);
         let time = seconds.map(nico_terminal::age::of);
         let required = Duration::from(self.object.spec.rollout().min_healthy_time).as_secs();
@@ -237,7 +237,7 @@ impl Cluster<'_> {
         }
     }
 
-    fn leaving(&self) -> Markup {
+    fn leaving(&self) -> Html {
         let members = self.report.members().filter(|_| self.is_deleted());
         let leaving = Vec::from_iter(members.chain(&self.report.leaving));
         let rows = html! {

@@ -1,6 +1,6 @@
 //! The steps from an empty server to the first cluster.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use nico_api::Machine;
 use nico_api::machine::OperatingSystem;
 use nico_terminal::tree::Tone;
@@ -31,7 +31,7 @@ impl Reports<'_> {
         }
     }
 
-    pub(super) fn progress_of_setup(&self) -> Markup {
+    pub(super) fn progress_of_setup(&self) -> Html {
         let due = self.step_of_setup();
         let steps = html! {
             ol.steps {
@@ -43,7 +43,7 @@ impl Reports<'_> {
         card("Create your first cluster", &html! {}, &steps)
     }
 
-    pub(super) fn next_step_of_setup(&self) -> Markup {
+    pub(super) fn next_step_of_setup(&self) -> Html {
         let command = |title: &str, text: &str, command: &str| {
             let here = html! { @if self.session.is_admin() && is_possible(self.snapshot) {
                 a.button href=(PATH) { @if self.status.syncs.is_empty() { "Create it here instead" } @else { "Push it from here instead" } }
@@ -72,7 +72,7 @@ impl Reports<'_> {
     }
 
     /// Renders what the first cluster does to the disks of each machine.
-    fn disks(&self) -> Markup {
+    fn disks(&self) -> Html {
         let machines = &self.inventory.machines;
         let rows = html! {
             @for entry in machines.iter().take(MAX_SECTION_ROWS) {
@@ -109,7 +109,7 @@ impl Reports<'_> {
         }
     }
 
-    fn ways_to_add(&self) -> Markup {
+    fn ways_to_add(&self) -> Html {
         let fields = html! {
             label.grow { "Address" input name="address" value=(Text(self.draft.field("address"))) placeholder="10.0.0.11 or box.lan:2222" required autocapitalize="none"; }
             label.grow { "Password" input type="password" name="password" autocomplete="off"; }

@@ -1,6 +1,6 @@
 //! The progress of a cluster's stop, and of its start.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use nico_api::kubernetes_cluster::{Stop, StopPhase};
 use nico_clusters::report::text::age;
 use nico_terminal::tree::Tone;
@@ -9,7 +9,7 @@ use super::super::components::{Text, state};
 use super::cluster::Cluster;
 
 /// The state of a cluster in this phase, as a badge.
-pub(super) fn badge(phase: StopPhase) -> Markup {
+pub(super) fn badge(phase: StopPhase) -> Html {
     match phase {
         StopPhase::EndingPods | StopPhase::ShuttingDown => state(Tone::Busy, "Stopping"),
         StopPhase::Stopped => state(Tone::Plain, "Stopped"),
@@ -20,7 +20,7 @@ pub(super) fn badge(phase: StopPhase) -> Markup {
 
 impl Cluster<'_> {
     /// Takes the place of the desired commit while the cluster is stopped.
-    pub(super) fn stop(&self, stop: &Stop) -> Markup {
+    pub(super) fn stop(&self, stop: &Stop) -> Html {
         let (reports, phase, (ready, total)) = (self.reports, stop.phase(), self.report.nodes());
         let title = match phase {
             StopPhase::EndingPods => "The Pods are ending",

@@ -1,9 +1,9 @@
 //! The network plugin, the authorizers and the keys of Kubernetes, whose forms differ in more than their place.
 
+use nico_yaml::{Node, Value};
 use serde_json::json;
 
 use crate::compare::tree::{self, PRESENCE, add, decode, shift, take_all, take_items};
-use crate::yaml::{Node, Value};
 
 /// The plugin is named by `cluster.network.cni.name`; its manifests are manifests like others.
 pub(super) fn cni(tree: &mut Node) {

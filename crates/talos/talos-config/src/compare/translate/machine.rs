@@ -1,9 +1,10 @@
 //! Lists, flags and selectors that have become documents of another shape.
 
+use nico_yaml::{Node, Value};
+
 use crate::compare::tree::{self, PRESENCE, add, decode, presence, shift, take_items};
 use crate::configuration::InstallDisk;
 use crate::path::is_among;
-use crate::yaml::{Node, Value};
 
 /// Items and entries that have become documents with a name.
 pub(super) fn named(tree: &mut Node) {

@@ -10,9 +10,9 @@ use crate::generate::{CONTROL_PLANE, audit_policy, host};
 use crate::path::is_among;
 use crate::role::Component;
 use crate::version::Version;
-use crate::yaml::{Node, Value};
 use kubernetes::{authorities, authorizers, cni};
 use machine::{discovery, features, install, named};
+use nico_yaml::{Node, Value};
 
 /// Fields that mean the same in another place. A part comes before its whole.
 const MOVES: &[(&str, &str)] = &[
@@ -252,7 +252,7 @@ fn without_effect(tree: &mut Node, is_control_plane: bool) {
             .at_mut("KubeAPIServerConfig.certExtraSANs")
             .map(|list| &mut list.value)
         {
-            names.retain(|name| name.text() != Some(host(&endpoint)));
+            names.retain(|name| name.text() != Some(&host(&endpoint)));
         }
         if tree.text_at("KubeServiceAccountConfig.issuer.issuerURL") == Some(&endpoint) {
             tree.take("KubeServiceAccountConfig.issuer.issuerURL");

@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::sync::LazyLock;
 
-use nico_talos_config::{Role, yaml};
+use nico_sops::Keys;
+use nico_talos_config::Role;
 use nico_talos_plan::cluster::{self, Cluster, Etcd, Host, Machine};
 use nico_talos_plan::preview::{Kind, Way};
 use nico_talos_plan::{Goal, Plan, Request};
-use nico_talos_repository::{Keys, ServiceAccountKey, generate_secrets};
+use nico_talos_repository::{ServiceAccountKey, generate_secrets};
+use nico_yaml as yaml;
 use proptest::prelude::*;
 use proptest::sample::subsequence;
 use serde_json::{Value, json};

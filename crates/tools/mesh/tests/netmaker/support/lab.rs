@@ -82,6 +82,7 @@ impl Lab {
             events: Events::new(self.client.clone(), "kaput-not"),
             shutdown,
             fence: Fence::open(),
+            namespaces: nico_runtime::namespaces::Namespaces::ALL,
             namespace: "default".to_owned(),
         }
     }

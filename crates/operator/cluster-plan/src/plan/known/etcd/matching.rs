@@ -1,6 +1,7 @@
 //! Matches etcd members with machines, by their IDs, names and addresses.
 
 use nico_api::names::MachineName;
+use nico_api::names::host_of;
 use nico_etcd::{EtcdStatus, Member, MemberId};
 
 use crate::observed::Node;
@@ -56,10 +57,8 @@ pub(super) fn names_of_node(node: &Node) -> impl Iterator<Item = &str> {
 /// Whether any of `names` matches the member's name or the host in one of its peer URLs.
 pub(super) fn is_known_as<'a>(member: &Member, mut names: impl Iterator<Item = &'a str>) -> bool {
     let node = without_suffix(&member.name);
-    let hosts = member.peer_urls.iter().filter_map(|url| {
-        let (host, _port) = url.split_once("://")?.1.rsplit_once(':')?;
-        Some(host.trim_matches(['[', ']']))
-    });
+    let urls = Vec::from_iter(member.peer_urls.iter().flat_map(|it| it.parse()));
+    let hosts = urls.iter().map(host_of);
     let own: Vec<&str> = hosts.chain([node, &member.name]).collect();
     names.any(|name| own.iter().any(|own| is_same(own, name)))
 }

@@ -6,11 +6,11 @@ use nico_api::duration::has_elapsed;
 use nico_api::kubernetes_cluster::{Change, DrainTimeoutPolicy};
 use nico_api::node_change::DrainKind;
 use nico_api::node_change::health_check::Undo;
-use nico_drain::Remaining;
+use nico_drain::{DrainedPod, Remaining};
 
 use crate::action::Action;
+use crate::observed::Node;
 use crate::observed::pods::Resident;
-use crate::observed::{DrainedPod, Node};
 use crate::plan::known::certificates::Urgency;
 use crate::plan::known::readiness::MachineState;
 use crate::plan::permitted::harmless;

@@ -5,12 +5,11 @@ use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::duration::has_elapsed;
-use nico_drain::{Policy, Remaining};
+use nico_drain::{DrainedPod, Policy, Remaining};
 
 use super::RolloutInput;
 use super::drain::left_pods;
 use super::evictions::{self, Hold};
-use crate::observed::DrainedPod;
 use crate::observed::pods::Resident;
 use crate::plan::known::readiness::MachineState;
 

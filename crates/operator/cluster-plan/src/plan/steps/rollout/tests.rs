@@ -30,13 +30,15 @@ use nico_api::kubernetes_cluster::{
     Drain as DrainStrategy, FailurePolicy, RolloutOrder, RolloutStrategy,
 };
 use nico_api::node_change::health_check::Phase;
+use nico_api::node_change::{Drain, FailedStep, NodeChange};
 use nico_api::reason::BlockerReason;
 use nico_api::{MachineOperation, NixosConfigurationSpec};
 use nico_distribution::{ApiServer, Distribution, LocalEtcd};
+use nico_drain::DrainedPod;
 
 use super::*;
 use crate::fixtures::at;
-use crate::observed::{Drain, DrainedPod, EtcdMember, Node, View, Workload};
+use crate::observed::{EtcdMember, Node, View, Workload};
 use crate::plan::known::etcd::{Membership, Peer};
 use crate::plan::known::evidence::Evidence;
 use crate::plan::known::facts::Facts;
@@ -48,7 +50,6 @@ use crate::plan::known::readiness::{
 };
 use crate::role::Role;
 use EtcdMember::{Healthy, Joining, Unhealthy};
-use nico_api::node_change::{FailedStep, NodeChange};
 
 const ATTEMPT: &str = "this";
 const NOW: i64 = 10_000;
