@@ -1,7 +1,7 @@
 //! Checks the compatibility promise: everything that a release had still exists.
 //!
 //! `names.txt` has one line for each released name, which starts with the kind of the name. `scripts/record-release`
-//! adds lines. A line is removed only together with an upgrade step in `CHANGELOG.md`.
+//! writes it. A name may go only if an upgrade step in `CHANGELOG.md` has it.
 
 mod source;
 
@@ -24,13 +24,57 @@ fn every_released_name_still_exists() {
     let released = BTreeSet::from_iter(text.lines().map(str::to_owned));
     assert!(released.len() > 1000, "the list is incomplete");
     let current = current_names();
-    let lost = Vec::from_iter(released.difference(&current));
+    let changelog =
+        fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../CHANGELOG.md")).unwrap();
+    let steps = changelog
+        .split("\n#")
+        .find(|it| it.starts_with("## Upgrade"))
+        .unwrap();
+    let lost = Vec::from_iter(
+        released
+            .difference(&current)
+            .filter(|it| !has_step(it, steps)),
+    );
     assert!(
         lost.is_empty(),
-        "keep these names, or remove their lines and put the upgrade step in CHANGELOG.md: {lost:#?}"
+        "keep these names, or put the upgrade step of each in CHANGELOG.md: {lost:#?}"
     );
     if std::env::var_os("NICO_RECORD_RELEASE").is_some() {
         fs::write(FILE, Vec::from_iter(current).join("\n") + "\n").unwrap();
+    }
+}
+
+/// Whether the name, or the command that it belongs to, is in a list item that says that it is gone.
+fn has_step(line: &str, steps: &str) -> bool {
+    let name = line.split_once(' ').map_or(line, |(_kind, name)| name);
+    let items = steps.split("\n- ").filter(|it| it.contains(" gone"));
+    // The first column of a table has the former names.
+    let former = items
+        .flat_map(str::lines)
+        .filter_map(|it| it.split('|').find(|it| it.contains('`')));
+    let mut spans = former.flat_map(|it| it.split('`').skip(1).step_by(2));
+    spans.any(|span| {
+        span.contains(' ') && name.starts_with(&format!("{span} "))
+            || name == span
+            || [' ', '.']
+                .iter()
+                .any(|it| name.ends_with(&format!("{it}{span}")))
+    })
+}
+
+#[test]
+fn only_a_step_about_its_removal_lets_a_name_go() {
+    let steps =
+        "\n- These are gone:\n  | `nico a` | `nico b` |\n- `spec.c` is gone.\n- Run `nico d`.";
+    for (line, may_go) in [
+        ("command nico a", true),
+        ("flag nico a --all", true),
+        ("field Machine.spec.c", true),
+        ("command nico all", false),
+        ("command nico b", false),
+        ("command nico d", false),
+    ] {
+        assert_eq!(has_step(line, steps), may_go, "{line}");
     }
 }
 
