@@ -5,15 +5,12 @@
 //! - [`bursts`]: limiting the concurrent requests of a client
 //! - [`causes`]: formatting an error with its chain of causes
 //! - [`events`], [`status`]: writing Events and statuses
-//! - [`files`]: atomic writes of private files
 //! - [`finalizers`]: adding and removing one finalizer
 //! - [`unreadable`]: reporting objects that cannot be deserialized
 //! - [`leader`]: leader election with a Lease
 //! - [`metrics`]: descriptions of metrics for the documentation
 //! - [`other_leaders`]: detecting a second operator in another namespace
 //! - [`paging`]: page size of a watch's initial list
-//! - [`process`]: process groups of child processes
-//! - [`proxy`]: HTTP proxies from environment variables
 //! - [`redaction`]: the values that must not appear in a log
 //! - [`server`]: probes and metrics over HTTP
 //! - [`server_status`]: the problems that the NICO server reports about itself
