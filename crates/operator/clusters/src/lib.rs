@@ -7,8 +7,8 @@
 //! through a `NixosConfiguration` or a `MachineOperation`.
 //!
 //! - [`controller`]: watches, triggers, error policy; [`reconcile`]: one reconcile of one cluster
-//! - [`observe`]: reads the current state into one [`observed::Observed`], from which `nico-cluster-plan`
-//!   plans [`action`]s
+//! - [`observe`]: reads the current state into one `Observed`, from which `nico-cluster-plan`
+//!   plans actions
 //! - [`execute`]: performs the actions; [`transitions`]: derives Events from them
 //! - [`ownership`]: owner references and labels
 //! - [`report`]: `nico status` and `nico plan`

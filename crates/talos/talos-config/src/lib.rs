@@ -1,11 +1,11 @@
 //! Talos machine configurations: generated, patched and compared. Nothing here does I/O.
 //!
 //! [`generate()`] makes the [`Configuration`] of a node from an [`Input`] with the cluster's
-//! [`Secrets`]. Each [`Patch`] changes it as `talosctl` would, and every value keeps its [`Origin`].
+//! [`Secrets`]. Each [`Patch`] changes it as `talosctl` would, and every value keeps its origin.
 //! [`compare()`] lists each [`Difference`] to the configuration that a node runs, with its [`Effect`].
 //! [`edits()`] lists each [`Edit`] of its text.
 //! [`Version`], [`compatibility`], [`Installer`] and [`Schematic`] say what a node is to run.
-//! [`yaml`] is the tree in which all of them are kept.
+//! `nico-yaml` has the tree in which all of them are kept.
 
 mod compare;
 pub mod compatibility;

@@ -256,6 +256,7 @@ impl Status {
     }
 
     /// 429, the server has too much to do.
+    #[cfg(feature = "simulation")]
     pub(crate) fn too_many_requests(retry_after_seconds: u32) -> Self {
         let message = "Too many requests, please try again later.";
         let mut status = Self::new(StatusCode::TOO_MANY_REQUESTS, "TooManyRequests", message);
@@ -264,6 +265,7 @@ impl Status {
     }
 
     /// 503.
+    #[cfg(feature = "simulation")]
     pub(crate) fn service_unavailable() -> Self {
         let message = "the server is currently unable to handle the request";
         Self::new(

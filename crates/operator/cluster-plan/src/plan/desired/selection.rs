@@ -16,7 +16,7 @@
 //! - [`mismatch`]: replaces members that no longer match the selector
 //! - [`domains`]: spreads machines over failure domains
 //! - [`precedence`]: precedence between clusters
-//! - [`spares`]: replacements for failed machines
+//! - `spares`: replacements for failed machines
 //! - [`shortage`]: the messages about missing machines
 
 mod candidates;
