@@ -14,9 +14,6 @@
 //! - [`netboot`]: a simulated firmware and installer for network boot
 //! - [`proof`]: what must be true once a cluster is deleted
 //! - [`demo`](demo()), [`up`], [`clean`]: what `nico sandbox` does
-//!
-//! The default features `flux`, `netmaker`, `registry` and `talos` re-export the simulations of those names, which
-//! are in the `nico-simulated-*` crates.
 
 mod command;
 mod containers;

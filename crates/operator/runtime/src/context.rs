@@ -32,12 +32,12 @@ pub struct Context {
 }
 
 impl Context {
-    /// Watches a kind in those namespaces.
+    /// Watches a kind in the managed namespaces.
     pub fn watch<K: Namespaced>(&self, config: watcher::Config) -> Watch<K> {
         self.namespaces.watch(&self.client, config)
     }
 
-    /// Returns a controller for a kind in those namespaces.
+    /// Returns a controller for a kind in the managed namespaces.
     pub fn controller<K: Namespaced>(&self, config: watcher::Config) -> Controller<K> {
         self.namespaces.controller(&self.client, config)
     }
